@@ -19,7 +19,8 @@ import (
 	"ostor/nameserver"
 )
 
-// The stages of a move of slots, at which the test takes backups.
+// The stages of a move of slots from one name server, the source, to another, the receiver. The
+// tests take backups at each stage.
 const (
 	beforeMove = iota
 	copying    // The receiver has a copy of the names, and the source has closed the slots.
@@ -31,8 +32,10 @@ const (
 
 const movedKeys = 16
 
-// move has backups of both name servers from each stage of a move, in which the source gives all
-// its slots to the receiver.
+// move has backups of two name servers from each stage of a move of slots, in which the first
+// server (the source) gives all its slots to the second (the receiver). The fields before and after
+// are the descriptors of the volume before and after the move. files has the backups by stage, and
+// then by server.
 type move struct {
 	*testing.T
 	before, after discovery.Volume
@@ -108,8 +111,9 @@ func newMove(t *testing.T) *move {
 	return m
 }
 
-// run makes one backup of the volume. The parameters source and receiver say from which stage of
-// the move the file of each of the two name servers is taken.
+// run makes one backup of the volume in a new directory, and returns that directory and the report
+// of the backup. The parameters source and receiver are stages of the move, such as beforeMove.
+// They say from which stage the file of each of the two name servers is taken.
 func (m *move) run(source, receiver int) (*Dir, Report) {
 	m.Helper()
 	path := m.TempDir()
@@ -137,7 +141,8 @@ func (m *move) restore(v *discovery.Volume, id cluster.ServiceID, s *State) (key
 	m.Helper()
 	ctx := m.Context()
 	slots := v.KeySlotsOf(id)
-	// The variable stays nil during the restore, as in the command ostor ctl restore.
+	// The variable moves stays nil during the restore, as in the command ostor ctl restore. While
+	// it is nil, the server is opened as a command-line tool opens it, and not as a service.
 	var moves *nameserver.Moves
 	c := testcluster.New(m, testcluster.Options{FakeObjects: clustertest.NewLinks(), Generation: 2,
 		Name: func(o *nameserver.Options) {
@@ -167,8 +172,9 @@ func (m *move) restore(v *discovery.Volume, id cluster.ServiceID, s *State) (key
 	return keys, r.Lacks.Overlaps(&slots)
 }
 
-// restoreAll restores the newest point of all name servers, and returns the number of keys that
-// they have. lacks says whether any of them has reported missing slots.
+// restoreAll restores all name servers to the newest point in time that the backups in d have, and
+// returns the number of keys that the servers then have. lacks says whether any of them has
+// reported missing slots.
 func (m *move) restoreAll(d *Dir) (keys int, lacks bool) {
 	m.Helper()
 	// The limit lies in the future, so that All chooses the newest point.
@@ -196,12 +202,15 @@ func TestBackupDuringMove(t *testing.T) {
 			m.T = t
 			source, receiver := at[0], at[1]
 			d, r := m.run(source, receiver)
-			// The point is complete if the source still has the slots, or the receiver has them.
+			// r.Point is the point in time that this backup has saved. It is complete if the source
+			// still has the slots, or the receiver has them. Only a complete point has a Volume.
 			complete := source < ended || receiver >= taken
 			if (r.Point.Volume != nil) != complete || (len(r.Failed) == 0) != complete {
 				t.Fatalf("the point is complete: %t, want %t; %v", r.Point.Volume != nil, complete, r.Failed)
 			}
 			if complete {
+				// Restore only the receiver, Names[1], into the volume as it is after the move. The
+				// receiver must get all keys.
 				s, err := d.OneIn(t.Context(), &m.after, m.after.Names[1], r.Point.Time)
 				must.Succeed(t, err)
 				if keys, lacks := m.restore(&m.after, m.after.Names[1], &s); keys != movedKeys || lacks {
@@ -231,12 +240,20 @@ func TestBackupDuringMove(t *testing.T) {
 func TestRestoreAfterRemoval(t *testing.T) {
 	t.Parallel()
 	m := newMove(t)
+	// Back up both name servers at the stage before the move, when each has its own slots. d is the
+	// directory with the backup, and r is the report of the backup.
 	d, r := m.run(beforeMove, beforeMove)
+	// The variable "now" is the descriptor of the volume at the time of the restore. It is the
+	// descriptor from the time of the backup, without the first name server.
 	now := m.before
 	now.Names = now.Names[1:]
+	// p is the point in time of the backup. Its descriptor must give the slots of the removed
+	// server to the remaining one. states has the saved state of each of the two servers.
 	p, states, err := d.AllIn(&now, r.Point.Time)
 	must.Succeed(t, err)
 	must.Succeed(t, now.CanRestoreSlots(p.Volume))
+	// Restore the remaining server. It is the only one in now.Names, but was the second one in the
+	// backup, so its state is states[1].
 	if keys, lacks := m.restore(p.Volume, now.Names[0], &states[1]); keys != movedKeys || lacks {
 		t.Errorf("the name server that stays has %d keys; it lacks slots: %t", keys, lacks)
 	}

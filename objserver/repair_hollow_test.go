@@ -15,18 +15,20 @@ import (
 	"ostor/pools"
 )
 
-// film is a test object of 2 MiB in one block. It has a clone, clip, whose range begins and ends
-// inside chunks. The backups have only the clone.
+// film is a fixture with two objects, named after a film and a clip that is cut from it. The
+// origin, id, has the 2 MiB of data in one block. Its clone, clip, shares the range from clipFrom
+// to clipTo, which begins and ends inside chunks. The backups have only the clone.
 type film struct {
 	*repairRig
 	id, clip cluster.ObjectID
 	data     []byte
-	sizes    map[cluster.ObjectID]int64 // the sizes of all objects that have ever had a name
+	sizes    map[cluster.ObjectID]int64 // the objects that rebuildAll looks for, with their sizes
 }
 
 const filmBytes, clipFrom, clipTo = 2 << 20, 100_000, 700_000
 
-// film creates an object and a clone of a part of it, and puts only the clone into the backups.
+// film creates an origin of 2 MiB and a clone of a range in its first MiB, and puts only the clone
+// into the backups.
 func (c *repairRig) film() *film {
 	f := &film{repairRig: c, data: content(1, filmBytes)}
 	f.id = create(c.T, c.s, f.data)
@@ -49,15 +51,18 @@ func (f *film) repair() {
 	must.Succeed(f, f.lastOutcome().Failure)
 }
 
-// oldTree returns the checksums that a rebuild gets from the old tree, if that tree is not lost.
+// oldTree returns the checksums of the deleted objects that still have clones. A rebuild gets these
+// checksums from the server's old object tree, if that tree is not lost.
 func (f *film) oldTree() map[cluster.ObjectID]uint32 {
 	sums, err := f.s.DeletedSums(f.Context())
 	must.Succeed(f, err)
 	return sums
 }
 
-// rebuildAll rebuilds the server as if all deleted names had been restored, and returns the lost
-// objects. The clone must survive without a backup.
+// rebuildAll rebuilds the server's object tree, and returns the objects that the rebuild reports as
+// lost. The rebuild looks for all objects in f.sizes, as if the names of the deleted ones had been
+// restored. sums is the result of oldTree, or nil if the old tree is lost. The clone f.clip must
+// survive without a backup.
 func (f *film) rebuildAll(sums map[cluster.ObjectID]uint32) (lost []cluster.ObjectID) {
 	f.Helper()
 	check(f.T, f.s)
@@ -86,8 +91,9 @@ func (f *film) rebuildAll(sums map[cluster.ObjectID]uint32) (lost []cluster.Obje
 // TestRepairedObjectDoesNotComeBackWrong repairs a deleted object in ways that leave a hollow
 // block. A rebuild must report that object as lost, instead of restoring it with zeros.
 func TestRepairedObjectDoesNotComeBackWrong(t *testing.T) {
-	// Each case damages the deleted origin in bytes that its clone, and so the backups, do not
-	// have.
+	// In each case, f.id is a deleted origin, and the backups have at most its clone, which covers
+	// the range from clipFrom to clipTo. Each case damages bytes outside of that range. f.flip
+	// damages the bytes at the given offsets.
 	for name, harm := range map[string]func(*film){
 		"outside of the clone": func(f *film) { f.flip(f.id, 1_500_000) },
 		"beside the clone":     func(f *film) { f.flip(f.id, clipFrom-1, clipTo) },
@@ -135,9 +141,12 @@ func TestRepairedObjectDoesNotComeBackWrong(t *testing.T) {
 // bytes a repair has replaced with zeros.
 func TestCloneOfTheZerosDoesNotComeBack(t *testing.T) {
 	withRepairRig(t, func(c *repairRig) {
+		// Create an origin of 2 MiB, f.id, and a first clone of a range in its first MiB. Only that
+		// clone has a backup, and it is never deleted.
 		f := c.film()
-		// The second clone covers the second MiB of the origin. Delete both that clone and the
-		// origin, and then damage that MiB.
+		// Add a second clone, which covers the second MiB of the origin and has no backup. Delete
+		// both that clone and the origin, and then damage a byte in that MiB. No remaining clone
+		// needs the damaged byte, so the repair writes zeros there.
 		other := clone(c.T, c.s, f.id, 1<<20, f.data[1<<20:])
 		must.Succeed(c, c.s.Checkpoint(c.Context()))
 		f.delete(f.id)
@@ -145,7 +154,8 @@ func TestCloneOfTheZerosDoesNotComeBack(t *testing.T) {
 		c.flip(f.id, 1_500_000)
 		f.repair()
 
-		// Let the rebuild look for the deleted clone too. It must lose that clone and the origin.
+		// The rebuild looks for the objects in f.sizes, so add the second clone there. The rebuild
+		// must report two objects as lost: that clone and the origin.
 		f.sizes[other] = 1 << 20
 		if lost := f.rebuildAll(nil); len(lost) != 2 {
 			c.Errorf("the rebuild has lost only %v", lost)
@@ -158,6 +168,8 @@ func TestCloneOfTheZerosDoesNotComeBack(t *testing.T) {
 // the deleted object.
 func TestDamageInsideTheCloneLeavesNoHole(t *testing.T) {
 	withRepairRig(t, func(c *repairRig) {
+		// Create an origin, f.id, with a clone that has a backup. Delete the origin, and damage two
+		// bytes in the range of the clone.
 		f := c.film()
 		f.delete(f.id)
 		c.flip(f.id, clipFrom, 300_000)
@@ -167,10 +179,12 @@ func TestDamageInsideTheCloneLeavesNoHole(t *testing.T) {
 	})
 }
 
-// TestRepairOf040DoesNotComeBack writes a block with zeros as 0.4.0 did: with new checksums, but
-// without the hollow flag. A rebuild must still report the object as lost.
+// TestRepairOf040DoesNotComeBack repairs a deleted object with zeros as release 0.4.0 did: the
+// block gets new checksums, but no hollow flag. A rebuild must still report the object as lost.
 func TestRepairOf040DoesNotComeBack(t *testing.T) {
 	withRepairRig(t, func(c *repairRig) {
+		// Create an origin, f.id, with a clone that has a backup. Delete the origin, and damage a
+		// byte outside of the range of the clone.
 		f := c.film()
 		f.delete(f.id)
 		c.flip(f.id, 1_500_000)
@@ -213,6 +227,8 @@ func TestSlowReaderOfADeletedObject(t *testing.T) {
 	for name, repaired := range map[string]bool{"before the repair": false, "after the repair": true} {
 		t.Run(name, func(t *testing.T) {
 			withRepairRig(t, func(c *repairRig) {
+				// Create an origin, f.id, with a clone. Damage a byte near the end of the origin,
+				// which neither the clone nor a backup has.
 				f := c.film()
 				c.flip(f.id, filmBytes-5)
 				r := &slowReader{meanwhile: func() {
@@ -235,6 +251,8 @@ func TestSlowReaderOfADeletedObject(t *testing.T) {
 // after its deletion.
 func TestCloneOfAnUnsavedObject(t *testing.T) {
 	withRepairRig(t, func(c *repairRig) {
+		// Create an origin, f.id, and its clone f.clip, which covers the range from clipFrom to
+		// clipTo. Damage bytes inside and outside of that range.
 		f := c.film()
 		c.flip(f.id, 5, clipFrom-1, clipFrom+1, clipTo)
 		wantBytes(c.T, c.s, f.clip, f.data[clipFrom:clipTo])
@@ -264,8 +282,8 @@ func TestRetries(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			withRepairRig(t, func(c *repairRig) {
-				// An object without a backup fails for an hour, so that the pauses between retries
-				// grow long.
+				// The repair of an object without a backup fails for an hour, so that the pauses
+				// between retries grow long.
 				lost := create(c.T, c.s, content(1, 300_000))
 				id := c.put(content(2, 9000))
 				c.flip(lost, 5)

@@ -64,7 +64,7 @@ func TestForeignServer(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "private") {
 		t.Errorf("a private address: %v", err)
 	}
-	w.local = true
+	w.local = true // allow destinations with a private address
 
 	// The probe corrects the target's region.
 	versioned, err := r.Probe(t.Context(), &target, "secret", "copies")

@@ -12,11 +12,11 @@ import (
 	"ostor/internal/cluster"
 )
 
-// TestKeysAsPaths checks that no copy is stored under a wrong key, or taken for complete without
-// its content.
+// TestKeysAsPaths replicates to a server that may treat keys as paths of files. It checks that no
+// copy is stored under a wrong key, or taken for complete without its content.
 //
-// The fake server can clean keys like paths, and make folders of keys that end with a slash, as
-// SeaweedFS does.
+// While the variable "cleans" is true, the fake server cleans keys like paths, so that a//b becomes
+// a/b. It then also makes folders of keys that end with a slash, as SeaweedFS does.
 func TestKeysAsPaths(t *testing.T) {
 	t.Parallel()
 	var cleans atomic.Bool
@@ -49,6 +49,9 @@ func TestKeysAsPaths(t *testing.T) {
 	for _, clean := range []bool{false, true} {
 		cleans.Store(clean)
 		for _, key := range []string{"a//b", "/a", "a/../b", "./a", "a/b/..", `a\b`, "a//\x01", "dir/", "a/b..c/.d"} {
+			// w is a fake source cluster, and r is its Replicator. Store a version with the
+			// sequence number 1, by which w.status finds it later. c is the change that the
+			// Replicator gets for that version.
 			w, r := newWorld(t)
 			c := w.add(1, object)
 			c.Key = key
@@ -71,13 +74,17 @@ func TestKeysAsPaths(t *testing.T) {
 		}
 	}
 
-	// A delete marker must not be sent under a changed key either.
+	// A delete marker must not be sent under a changed key either. The server still cleans keys.
+	// Store a delete marker with the sequence number 1, which is its index in w.entries.
 	w, r := newWorld(t)
 	marker := w.add(1, deleteMarker)
 	marker.Key = "a//b"
 	writes.Store(0)
+	// Build a delivery by hand, and call its method copy directly, which returns the error that the
+	// test checks.
 	d := &delivery{r: r, conf: &Configuration{Targets: map[string]Target{"copies": {Endpoint: server.URL}}},
 		bucket: new(cluster.Bucket)}
+	// Allow destinations with a private address, such as the test server on this host.
 	w.local = true
 	_, err := d.copy(t.Context(), &Rule{To: Destination{Bucket: arnPrefix + "copies"}},
 		&change{Change: &marker, entry: w.entries[1]})
@@ -97,6 +104,8 @@ func TestFalseSuccess(t *testing.T) {
 		}))
 		w, r := newWorld(t)
 		const isMarker = false
+		// Deliver a new version with the sequence number 1 to the server. deliverOutside returns
+		// true if the change is finished, and so would leave the queue.
 		if w.deliverOutside(r, server.URL, w.add(1, isMarker)) {
 			t.Errorf("%q: the status is %v", text, w.status(1))
 		}

@@ -23,7 +23,8 @@ func clusterConsole(t *testing.T, cluster *rig.Cluster) (c *tab, home string) {
 	t.Helper()
 	first := cluster.Hosts[0]
 	address := harness.FreeAddress(t)
-	// An isolated host has its own network, so its console listens on the address of its gateway.
+	// If the host has a network namespace of its own, its console listens on the address of its
+	// gateway.
 	if first.Isolated != nil {
 		host, _, _ := strings.Cut(first.Gateway, ":")
 		address = host + ":9001"
@@ -33,8 +34,8 @@ func clusterConsole(t *testing.T, cluster *rig.Cluster) (c *tab, home string) {
 	cluster.Start(nameServers, len(cluster.Hosts))
 	const asSystemAccount = "-S"
 	keys := cluster.CreateUser("operator@example.com", asSystemAccount).Keys
-	// The browser cannot reach the network of isolated hosts, so it goes through a proxy in this
-	// process.
+	// The browser cannot reach hosts in other network namespaces, so it goes through a proxy in
+	// this process.
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
 	proxy.Transport = &http.Transport{DialContext: cluster.Dial, DisableKeepAlives: true}
 	front := httptest.NewServer(proxy)

@@ -26,7 +26,7 @@ import (
 )
 
 // These are headers and bodies that grant access to everybody. All but allUsers begin with a space,
-// so that they can be appended to a request in the notation of minioRequests.
+// so that they can be appended to a request that is written as "METHOD PATH" for sendShort.
 const (
 	allUsers     = "http://acs.amazonaws.com/groups/global/AllUsers"
 	publicRead   = " X-Amz-Acl:public-read"
@@ -39,9 +39,12 @@ const (
 )
 
 // minioSequences are attempts to open a bucket to everybody. Each has three requests: the attempt
-// of a user, an anonymous request that shows whether it has worked, and a request with which the
-// owner undoes the attempt. They are written like minioRequests. The methods FORM and PARTS stand
-// for a form upload and a multipart upload with the ACL public-read.
+// of a user, an anonymous request that shows whether the attempt has worked, and a request with
+// which the owner undoes the attempt.
+//
+// A request is written as "METHOD PATH", optionally followed by a space and either a body or
+// headers such as "Name:value". The methods FORM and PARTS stand for a form upload and a multipart
+// upload with the ACL public-read.
 var minioSequences = [][3]string{
 	// The first sequence really opens the bucket, for users who may set its policy.
 	{"PUT /box?policy" + publicPolicy, "GET /box/key", "DELETE /box?policy"},
@@ -87,7 +90,8 @@ func TestMinIOSequences(t *testing.T) {
 	runMC(t, "admin", "cluster", "iam", "export", "old", "--output", export)
 	harness.Run(t, migration(old, target, "--to", target.endpoint, "--iam", export))
 
-	// Make the same users, service accounts and sessions in both stores with mc.
+	// Make the same users, service accounts and sessions in both stores with mc. The map "keys" has
+	// their access keys by store, and then by a name that is the same in both stores.
 	keys := map[*remote]map[string]harness.Keys{}
 	for alias, s := range map[string]*remote{"old": old, "target": target} {
 		keys[s] = addSharingKeys(t, alias, s)
@@ -171,7 +175,10 @@ func addSharingKeys(t *testing.T, alias string, s *remote) map[string]harness.Ke
 	return all
 }
 
-// succeeds sends a request in the notation of minioSequences, and reports whether it has succeeded.
+// succeeds sends a request, and reports whether it has succeeded. The request is written as
+// "METHOD PATH", optionally followed by a space and either a body or headers such as "Name:value".
+// The methods FORM and PARTS stand for a form upload and a multipart upload with the ACL
+// public-read. With empty keys, the request is anonymous.
 func succeeds(t *testing.T, s *remote, keys harness.Keys, request string) bool {
 	t.Helper()
 	switch method, path, _ := strings.Cut(request, " "); method {
@@ -222,13 +229,20 @@ func postPublicForm(t *testing.T, s *remote, keys harness.Keys, path string) boo
 	return reply.Status < 300
 }
 
-// TestMinIOBucketPolicies migrates buckets with policies. An anonymous client may do no more in
-// ostor than in MinIO, and must still have the right that the policy was made for.
+// TestMinIOBucketPolicies migrates buckets with policies from MinIO (old) to ostor (target). An
+// anonymous client may do no more in ostor than in MinIO, and must still have the right that the
+// policy was made for.
+//
+// A request is written as "METHOD PATH", optionally followed by a space and either a body or
+// headers such as "Name:value". The constant publicRead is such a header with its leading space, so
+// upload + publicRead is an upload with the ACL public-read. In requests and policies, B stands for
+// the name of the bucket. $V stands for the version id of the object "key".
 func TestMinIOBucketPolicies(t *testing.T) {
 	old, target := startMove(t)
 	const download, upload = "GET /B/key", "PUT /B/new"
 	// The list of each bucket has a request that must work, and then the statements of the bucket's
-	// policy. B stands for the name of the bucket.
+	// policy. The arguments of statement are the effect, the actions, the resources, and optionally
+	// a condition. Spaces separate several actions or resources.
 	buckets := map[string][]string{
 		"downloads":  {download, statement("Allow", "GetObject", "B/*")},
 		"all-reads":  {download, statement("Allow", "Get*", "B B/*")},
@@ -248,8 +262,9 @@ func TestMinIOBucketPolicies(t *testing.T) {
 		// Add the principal "*" to each statement, and replace B by the name of the bucket.
 		doc := strings.NewReplacer(`{"Effect"`, `{"Principal":{"AWS":["*"]},"Effect"`, ":::B", ":::"+name).
 			Replace(string(policyOf(b[1:]...)))
-		// The three requests create the bucket, set its policy and upload the object. Object lock
-		// turns versioning on.
+		// Each r is appended to "PUT /BUCKET". The first r is a space and a header: it creates the
+		// bucket with object lock, which turns versioning on. The second r sets the policy, and the
+		// third uploads the object.
 		for _, r := range []string{" X-Amz-Bucket-Object-Lock-Enabled:true", "?policy " + doc, "/key"} {
 			reply := sendShort(t, old, root, "PUT /"+name+r)
 			versions[name] = reply.Header.Get("X-Amz-Version-Id")
@@ -260,7 +275,10 @@ func TestMinIOBucketPolicies(t *testing.T) {
 	}
 	harness.Run(t, migration(old, target, "--to", target.endpoint))
 
-	// Send the same anonymous requests to both stores.
+	// Send the same anonymous requests to both stores. Their order matters, because some reads show
+	// whether an earlier write has made an object public. "GET /B/new" follows the upload with the
+	// ACL public-read, and the download is repeated after the attempt to give that ACL to the
+	// object "key".
 	for name, b := range buckets {
 		for i, r := range []string{b[0], upload + publicRead, "GET /B/new", "GET /B", download, "GET /B?acl",
 			download + "?versionId=$V", download + "?acl", "PUT /B/key?acl" + publicRead, download,

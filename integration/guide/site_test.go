@@ -17,8 +17,8 @@ func TestMain(m *testing.M) { rig.Main(m, 3) }
 // bucket is the name of the bucket to which the load writes.
 const bucket = "load"
 
-// site is a cluster of isolated hosts, with a simulated reader who types the manual's commands on
-// them.
+// site is a cluster of hosts that have Linux namespaces of their own, with a simulated reader who
+// types the manual's commands on them.
 type site struct {
 	*rig.Cluster
 	t      *testing.T

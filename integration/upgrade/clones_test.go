@@ -22,8 +22,8 @@ func TestClonesOfReleases(t *testing.T) {
 		server.create(s)
 		server.start(s)
 
-		// Copy a clip out of a film, and delete the film. Its blocks stay, because the clip shares
-		// them.
+		// Copy a range of the object "film" to the object "clip", and delete the film. Its blocks
+		// stay, because the clip shares them.
 		c := s.client("clones").manager().createBucket()
 		film := content("film", 4<<20)
 		clip := film[5 : 1<<20]

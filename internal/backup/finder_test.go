@@ -195,7 +195,8 @@ func TestFindRenamedCopies(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := repairing(t)
-			// The clip shares the blocks of the film, which is deleted before any backup has it.
+			// The object "clip" is a copy of a range of the object "film", and shares its blocks.
+			// "film" is deleted before any backup has it.
 			s.do("PUT bucket/film", film)
 			s.copyRange("bucket/film", "bucket/clip", 100_001, len(clip))
 			s.do("DELETE bucket/film", "")

@@ -51,8 +51,8 @@ func wasEmptied(dir string, c daemon.Config) bool {
 	return has(discovery.HostsDir) || daemon.HasServed(c, dir)
 }
 
-// awaitSurvivors waits until any processes of the former store have seen the marker and exited.
-// Then it moves their logs to formerLogs.
+// awaitSurvivors waits until any processes of the former store have seen the marker file of the
+// unfinished restore, and have exited. Then it moves their logs to formerLogs.
 func (t *target) awaitSurvivors(ctx context.Context, to *NewStore) error {
 	profile, err := to.Config.LeaseProfile()
 	if err != nil {

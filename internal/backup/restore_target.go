@@ -41,9 +41,9 @@ var (
 	storeDirs = slices.Concat(mainDirs, logDirs)
 )
 
-// CheckTarget returns fault.Exists unless a directory is empty, missing or an unfinished restore.
-// The directory may also contain the local directories of this host, and what the surviving
-// processes of a lost store have written.
+// CheckTarget returns fault.Exists unless a directory is empty, is missing, or has an unfinished
+// restore. The directory may also contain the local directories of this host, and what the
+// surviving processes of a lost store have written.
 func CheckTarget(dir string, c daemon.Config) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -104,8 +104,8 @@ func checkOutside(dir, repo string) error {
 
 // claimTarget creates and locks the marker file of an unfinished restore in the target directory.
 // The marker is durable before anything else is written, so that a power cut never leaves a partly
-// restored store without its marker. "plan" describes this restore: an interrupted one is continued
-// only if its marker has the same text.
+// restored store without its marker. "plan" is a text that names the repository, the snapshot and
+// the numbers of servers. An interrupted restore is continued only if its marker has the same text.
 func claimTarget(ctx context.Context, to *NewStore, plan string) (_ *target, err error) {
 	dir := to.Dir
 	c := to.Config
@@ -171,20 +171,25 @@ func claimTarget(ctx context.Context, to *NewStore, plan string) (_ *target, err
 	return t, t.clear()
 }
 
-// mayHaveSurvivors reports whether processes of a former store may still use dir. hadPlan says that
-// the marker had the plan of an earlier restore.
+// mayHaveSurvivors reports whether processes of a former store may still use dir, the target
+// directory of a restore.
+//
+// hadPlan says that an earlier restore into dir got far enough to create the volumes, and to write
+// its plan (a text that identifies the restore) to the marker file discovery.UnfinishedRestore.
 func mayHaveSurvivors(dir string, c daemon.Config, hadPlan bool) bool {
 	if wasEmptied(dir, c) {
 		return true
 	}
-	// On a shared file system, the store may have processes on other hosts that have not written
-	// anything since the loss. An earlier restore with a plan has waited for them already.
+	// On a shared file system, whose scheme is not "file", the former store may have processes on
+	// other hosts that have not written anything since its files were lost. If an earlier restore
+	// has written its plan, that restore has waited for these processes already.
 	return !hadPlan && daemon.SchemeOf(dir) != "file"
 }
 
 // checkAlone refuses a restore that could disturb another restore. The parameter "locking" is the
-// error from the attempt to lock the marker file. If the file system has no locks, only the
-// operator knows whether the restore that made the marker has ended.
+// error from the attempt to lock the marker file of an unfinished restore. If the file system has
+// no locks, only the operator knows whether the restore that made the marker has ended. otherMayRun
+// says that the marker existed already, and that the operator has not given --takeover.
 func checkAlone(dir string, locking error, otherMayRun bool) error {
 	switch {
 	case errors.Is(locking, syscall.EWOULDBLOCK):
@@ -196,8 +201,9 @@ func checkAlone(dir string, locking error, otherMayRun bool) error {
 	return nil
 }
 
-// clear removes all that a restore has created, except the marker. It erases the plan first. If a
-// kill left the plan beside half of the files, the next restore would continue with them.
+// clear removes all that a restore has created, except the marker file of the unfinished restore.
+// It first erases the plan in that file, which identifies the restore. If the process were killed
+// and left the plan beside half of the files, the next restore would continue with these files.
 func (t *target) clear() error {
 	if err := t.marker.Truncate(0); err != nil {
 		return err
@@ -213,8 +219,9 @@ func (t *target) clear() error {
 	return fsbackend.SyncHostDir(t.dir)
 }
 
-// laidOut writes the plan to the marker. From then on, a restore with the same plan continues
-// instead of starting over.
+// laidOut records that the volumes of the new store exist. It writes t.plan, which identifies this
+// restore, to the marker file of the unfinished restore. From then on, a restore with the same plan
+// continues instead of starting over.
 func (t *target) laidOut() error {
 	if _, err := t.marker.WriteAt([]byte(t.plan), 0); err != nil {
 		return err
@@ -222,7 +229,8 @@ func (t *target) laidOut() error {
 	return t.marker.Sync()
 }
 
-// finish removes the marker, which allows the services of the store to start.
+// finish removes the marker file of the unfinished restore, so that the services of the store can
+// start.
 func (t *target) finish() error {
 	if err := os.Remove(t.marker.Name()); err != nil {
 		return err

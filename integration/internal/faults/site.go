@@ -38,7 +38,8 @@ type Options struct {
 var profiles = map[string]lease.Profile{
 	"auto": lease.Default, "fast": lease.Fast, "default": lease.Default, "safe": lease.Safe}
 
-// accessLogs is the directory for the access log on an isolated host.
+// accessLogs is the directory for the access log on a host that has Linux namespaces of its own (a
+// rig.IsolatedHost). Each such host has its own directory at this path.
 const accessLogs = "/var/lib/ostor/logs"
 
 // Start starts ostor on the hosts of a cluster, and waits until all is well.
@@ -56,15 +57,16 @@ func Start(t rig.T, c *rig.Cluster, o Options) *Site {
 	// how long requests have really waited.
 	c.Set("hold-for", "3m")
 
-	// In both cases below, the store gets one name server and one object server for each host. Slow
-	// hosts only get a small load.
+	// With or without o.Slow, the store gets one name server and one object server for each host.
+	// Slow hosts only get a small load.
 	if o.Slow {
 		c.Start(len(c.Hosts), len(c.Hosts))
 		s.Load = c.LoadWith(workload.Options{Seed: o.Seed, Sharers: 1, Rest: 2 * time.Second})
 		return s
 	}
 
-	// Give each host a console and metrics, which the watch reads.
+	// Give each host a console and metrics. s.watch reads them, to observe the store as an operator
+	// does.
 	s.watch = &promise.Watch{T: t, Status: s.status, JSON: s.statusJSON,
 		Targets: map[string]func() (string, error){}}
 	consoles := map[*rig.Host]string{}
@@ -73,14 +75,15 @@ func Start(t rig.T, c *rig.Cluster, o Options) *Site {
 		h.Set("console", consoles[h])
 		s.watch.Targets[h.Name] = s.serveMetrics(h, harness.FreeAddress(t))
 		if h.Isolated != nil {
-			// The fault "gateway" takes the permissions from this directory, so that the gateway
-			// can't start.
+			// This host has Linux namespaces of its own, and so its own /var/lib/ostor. The fault
+			// "gateway" removes all permissions from the directory of the access log, so that the
+			// gateway can't start.
 			h.Run("mkdir -m 777 " + accessLogs)
 			h.Set("access-log", accessLogs+"/access")
 		}
 	}
 
-	// Start the cluster, and let the watch sign in to the observer's console as the operator.
+	// Start the cluster. s.watch signs in as the operator, to the console of the host s.observer.
 	c.Start(len(c.Hosts), len(c.Hosts))
 	const systemAccount = "-S"
 	operator := c.CreateUser("operator@example.com", systemAccount)
@@ -98,8 +101,8 @@ func (s *Site) leastTakeover() time.Duration {
 		// With this profile, the former owner may have had a short lease.
 		return lease.Profile{N: s.unit}.Short().Wait()
 	}
-	// With the other profiles, a new owner waits for more than eight units. Half of that is a safe
-	// bound.
+	// With the other profiles, a new owner waits for more than eight times s.unit, the profile's
+	// unit of time. Half of that is a safe bound.
 	return 4 * s.unit
 }
 
@@ -118,7 +121,8 @@ func (s *Site) dialFromObserver(ctx context.Context, network, address string) (n
 	return s.observer.Dial(ctx, network, address)
 }
 
-// status runs ostor status on the observer, and returns both of its outputs and its exit code.
+// status runs ostor status on the host s.observer. It returns the standard output and the standard
+// error as one text, and the exit code.
 func (s *Site) status() (printed string, exitCode int) {
 	printed, err := s.observer.Try("ostor status 2>&1")
 	return printed, harness.ExitCode(err)

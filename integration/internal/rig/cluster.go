@@ -16,7 +16,7 @@ type Cluster struct {
 	Hosts    []*Host
 	FS       FileSystem
 	Programs Programs
-	Network  *Network     // connects isolated hosts; nil if the hosts share this machine's network
+	Network  *Network     // connects IsolatedHosts; nil if the hosts share this machine's network
 	Dial     Dialer       // connects clients to the gateways
 	Keys     harness.Keys // the keys with which clients sign; Start sets them
 	Poll     harness.Wait // waits with pauses of a second, for conditions whose check runs a command
@@ -41,7 +41,8 @@ func (c *Cluster) Set(name, value string) {
 func (c *Cluster) Start(nameServers, objectServers int) {
 	c.t.Helper()
 	if c.Network != nil {
-		// Only isolated hosts have a network, and only they run the configuration service.
+		// c.Network is set only if the hosts have Linux namespaces of their own, and only such
+		// hosts run the configuration service.
 		c.configure(nameServers, objectServers)
 	} else {
 		first := c.Hosts[0]

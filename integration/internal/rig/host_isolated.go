@@ -30,8 +30,9 @@ type IsolatedHost struct {
 //go:embed host_systemctl.sh
 var systemctlScript string
 
-// IsolatedCluster returns a cluster of isolated hosts in a new network. It needs root, and starts
-// nothing. If fs is nil, the test must mount /mnt/cluster itself.
+// IsolatedCluster returns a cluster of hosts that have Linux namespaces of their own, and that a
+// new network connects. It needs root, and starts nothing. If fs is nil, the test must mount
+// /mnt/cluster itself.
 func IsolatedCluster(t T, fs FileSystem, hosts int) *Cluster {
 	t.Helper()
 	NeedFUSE(t)
@@ -45,8 +46,8 @@ func IsolatedCluster(t T, fs FileSystem, hosts int) *Cluster {
 	return c
 }
 
-// AddHost makes one more isolated host, which uses the next mount of the file system. It does not
-// add the host to ostor's configuration.
+// AddHost makes one more host with namespaces of its own, which uses the next mount of the file
+// system. It does not add the host to ostor's configuration.
 func (c *Cluster) AddHost() *Host {
 	c.t.Helper()
 	h := c.newHost()

@@ -83,7 +83,8 @@ func (l *Link) Isolate() { l.network.IP("link set " + l.port + " nomaster") }
 // Connect undoes [Link.Disconnect] and [Link.Isolate].
 func (l *Link) Connect() { l.network.IP("link set " + l.port + " master br0 up") }
 
-// Isolate is [Link.Isolate] for several isolated hosts at the same moment.
+// Isolate lets the switch drop all packets of several hosts from the same moment on, as
+// [Link.Isolate] does for one. Each host must have namespaces of its own (see [IsolatedHost]).
 func (n *Network) Isolate(hosts ...*Host) {
 	var commands []string
 	for _, h := range hosts {

@@ -295,8 +295,8 @@ func nameOfUnsealed(name string) string {
 // enterServer prepares the copy of a server's directory, and returns the server's home generation.
 //
 // It discards the existing copy if somebody has replaced the directory, because the same file names
-// can then have other bytes. It also does so if the server needs other attributes, because a file
-// keeps the attributes with which it was created.
+// can then have other bytes. It also does so if the server needs other storage attributes, which
+// set the redundancy of its files, because a file keeps the attributes with which it was created.
 func (p *pass) enterServer(ctx context.Context, id cluster.ServiceID) (home uint64, err error) {
 	fileID, err := discovery.ReadFileIdentity(p.Source, id)
 	if err != nil && !errors.Is(err, fault.NotFound) {
@@ -309,7 +309,7 @@ func (p *pass) enterServer(ctx context.Context, id cluster.ServiceID) (home uint
 	}
 
 	// A file in the target directory records the file identity of the original from which the
-	// existing copy was made, and the attributes of that copy.
+	// existing copy was made, and the storage attributes of that copy.
 	identity := append(fileID.Append(nil), attributes...)
 	identityFile := path.Join(identitiesDir, id.String())
 	recorded, err := fsbackend.ReadFile(p.Target, identityFile, control.MaxBytes)
