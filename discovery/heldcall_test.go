@@ -295,7 +295,9 @@ func TestHeldWhileSilent(t *testing.T) {
 				t.Errorf("%d calls to a frozen server are held", w.request.Calls.Load())
 			}
 
-			// In 40 s, only a few trials may reach the server in addition to the first tries.
+			// Apart from the first attempt of each call, the gate occasionally sends one waiting
+			// call as a trial, to find out whether the server is back. Only a few such trials may
+			// reach the server in the 40 s.
 			time.Sleep(38 * time.Second)
 			held := w.request.Calls.Load()
 			sent := server.calls.Load()
@@ -493,8 +495,8 @@ func TestHeldUpload(t *testing.T) {
 		}
 		first.silent.Store(false)
 
-		// Both servers break. Until both are known to be down, an upload is told at once to choose
-		// again.
+		// Both servers break. Until both are known to be down, an upload must return hold.ErrAgain
+		// at once, which tells its caller to choose a server again.
 		fail(&fakeA.err, fault.New(fault.Unavailable, "the connection broke"))
 		fail(&fakeB.err, fault.New(fault.Unavailable, "the connection broke"))
 		for _, s := range []cluster.ObjectServer{a, a, b} {
@@ -503,7 +505,8 @@ func TestHeldUpload(t *testing.T) {
 			}
 		}
 
-		// Now uploads to the first server wait, until the second one is back after 10 s.
+		// Both servers are known to be down, so uploads to the first server wait until the second
+		// server is back after 10 s.
 		time.AfterFunc(10*time.Second, func() { fakeB.err.Store(nil) })
 		begin := time.Now()
 		for !w.tp.hasAlternative(w.volume.Objects()[0]) {
@@ -618,19 +621,25 @@ func (r *slowRequest) Waited(since time.Time) time.Duration {
 	return r.Request.Waited(since)
 }
 
-// TestUploadLeavesDeadServer sends an upload to a dead server while the only other server is slow
-// to answer a ping. The upload must move as soon as the other server answers.
+// TestUploadLeavesDeadServer sends an upload to a dead object server while the only other object
+// server is slow to answer a ping. As soon as the other server answers, the upload must stop
+// waiting and return hold.ErrAgain. That error tells the caller to choose a server again.
 func TestUploadLeavesDeadServer(t *testing.T) {
 	t.Parallel()
-	// The delay holds the upload up before it begins to sleep at the gate, so that the other server
-	// answers first.
+	// The upload is delayed just before it begins to sleep at the gate of the dead server. With the
+	// longer delay, the other server answers before that sleep begins.
 	for _, delay := range []time.Duration{0, pingTimeout} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newHeldWorld(t, 2) // with two object servers
+			// The variables "other" and "server" both stand for the second object server: "other"
+			// is the client that calls it, and "server" is the fake that answers. The variable
+			// "dead" is the client for the first object server.
 			other, server := w.withBusyObject(w.fs)
 			dead, _ := w.object(0)
 
-			// The first server refuses connections. An upload finds that out, and shuts its gate.
+			// The first server refuses connections. An upload finds that out, and shuts the gate of
+			// that server. No upload of this test gets as far as reading its body, so the error of
+			// brokenBody plays no part.
 			w.mu.Lock()
 			delete(w.objs, w.volume.Objects()[0].String())
 			w.mu.Unlock()
@@ -661,6 +670,7 @@ func TestNoProbeAfterClose(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newHeldWorld(t, 1) // with one object server
+		// s is the client for the object server, and "server" is the fake that counts its pings.
 		s, server := w.withBusyObject(w.fs)
 		s.stop()
 		s.probe()

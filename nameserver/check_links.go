@@ -16,7 +16,9 @@ func (c *checker) queue() error {
 	return c.each(table.TagGarbage, func(k, v []byte) error {
 		server, ok := table.ServerOfGarbageKey(k)
 		g, err := table.DecodeGarbage(v)
-		// Entries for many links are queued under server 0, and single links under their server.
+		// An entry for many links, such as those of a part table, must be queued under server 0. An
+		// entry for a single link must be queued under the object server of that link. Otherwise
+		// invariant 10 of the list in check.go is violated.
 		forManyLinks := g.Kind != table.GarbageLink
 		if !ok || err != nil || forManyLinks != (server == 0) {
 			return violated(10, "garbage entry %x", k)
@@ -35,11 +37,15 @@ func (c *checker) queue() error {
 
 // queuedLink records that the garbage queue has an entry for a link.
 func (c *checker) queuedLink(l cluster.Link, source table.GarbageSource) {
+	// The first pass, in which c.exact is nil, only adds the link's hash to c.links. The 0 is a
+	// detail to compare besides the key, and links have none. If these sums of hashes have
+	// differed, later passes each collect a share of the links.
 	switch {
-	case c.exact == nil: // the first pass only adds the link's hash to a sum of hashes
+	case c.exact == nil:
 		c.links.Add(table.LinkKey(l), 0)
 	case !c.examinesLink(l): // the present pass examines other links
-	// A guard that arrived late can queue a link that a version has, so that is no violation.
+	// A guard that has arrived late can put a link into the queue although a version refers to the
+	// link. So such an entry must not count as a conflict with that version.
 	case source == table.FromGuard:
 		c.allowInIndex(l)
 	default:
@@ -49,20 +55,24 @@ func (c *checker) queuedLink(l cluster.Link, source table.GarbageSource) {
 	}
 }
 
-// queuedGroup records that the garbage queue has an entry for a part table or an ended upload.
+// queuedGroup records that the garbage queue has an entry for a group of records: the chunks of a
+// part table, or the parts of an ended upload. The store keys of these records begin with prefix.
 func (c *checker) queuedGroup(bucket cluster.BucketID, prefix []byte) error {
 	if wiped, err := c.isWiped(bucket); err != nil || wiped {
 		return err
 	}
 
-	// The first pass, in which c.exact is nil, only compares sums of hashes. The part table or the
-	// upload adds the hash of its prefix to c.groups, and the queue's entry must subtract that hash
-	// again. But the table adds nothing once the collector has removed its first chunk, and the
-	// upload adds nothing once all its parts are gone. Then subtract nothing.
+	// The first pass, in which c.exact is nil, only compares sums of hashes. Other steps add the
+	// hash of the prefix to c.groups if the group's first record exists. The queue's entry must
+	// subtract the hash in just that case, because the collector may have removed records already.
+	//
+	// For a part table, the first record is chunk 0. For an upload, any remaining part counts as
+	// the first, so IsFirstOfGroup is true for every part.
 	if c.exact == nil {
 		it := c.snap.Iter(prefix, table.Successor(prefix))
 		defer it.Close()
 		if it.Next() && table.IsFirstOfGroup(it.Key()) {
+			// The second argument is a detail to compare besides the key. Groups have none.
 			c.groups.Remove(prefix, 0)
 		}
 		return it.Err()
@@ -83,8 +93,8 @@ func (c *checker) queuedGroup(bucket cluster.BucketID, prefix []byte) error {
 
 // addReferrer records that a version, or a part of a running upload, refers to a link. The first
 // pass, in which c.exact is nil, only adds the link's hash to c.links. If these sums of hashes have
-// differed, later passes each examine a share of the links, and check that nothing else has the
-// link.
+// differed, later passes each examine a share of the links, and check that the link has no other
+// referrer and is not in the garbage queue.
 func (c *checker) addReferrer(bucket cluster.BucketID, l cluster.Link, referrer fmt.Stringer) error {
 	if l.IsZero() {
 		return nil
@@ -118,7 +128,8 @@ func (c *checker) addReferrer(bucket cluster.BucketID, l cluster.Link, referrer 
 		return violated(6, "%s refers to object %s, which is in the garbage queue", referrer, l.Object)
 	}
 
-	// Keep a description for later error messages, as long as the memory for these lasts.
+	// Keep a description of the referrer for later error messages, unless the descriptions of this
+	// pass have reached their limit of exactTextBytes.
 	text := "another name"
 	if c.textBytes < exactTextBytes {
 		text = referrer.String()
@@ -149,8 +160,9 @@ func (c *checker) linkIndex() error {
 	}
 
 	// The first pass, in which c.exact is nil, only subtracts the hash of each entry from c.links.
-	// If these sums of hashes have differed, later passes each examine a share of the links. There
-	// an entry needs a link that an earlier step has found, or a guard.
+	// If these sums of hashes have differed, later passes each examine a share of the links. In
+	// these passes, an entry of the index is valid if an earlier step has found its link, or if the
+	// link has a guard.
 	err := c.each(table.TagLink, func(k, v []byte) error {
 		l, ok := table.LinkOfKey(k)
 		n, err := decodeLinkName(v)
@@ -158,6 +170,7 @@ func (c *checker) linkIndex() error {
 			return differs("malformed entry %x", k)
 		}
 		if c.exact == nil {
+			// The second argument is a detail to compare besides the key. Links have none.
 			c.links.Remove(k, 0)
 			return nil
 		}
@@ -207,8 +220,9 @@ func (c *checker) examinesLink(l cluster.Link) bool {
 // ended upload, which is given by the prefix of its store keys.
 func (c *checker) examinesGroup(prefix []byte) bool { return c.groupCells[c.groups.Cell(prefix)] }
 
-// checkGuards verifies that each guard is in the index of deadlines. It reads in a transaction,
-// because outside of one the store and the index may differ for a moment.
+// checkGuards verifies that each stored guard is in s.guards, the index of deadlines. Guards in
+// slots that this server does not have are exempt. checkGuards reads in a transaction, because
+// outside of a transaction the store and the index may differ for a moment.
 func (s *Server) checkGuards(ctx context.Context) error {
 	return s.store.Update(ctx, func(tx *store.Tx) error {
 		return scan(tx, []byte{table.TagGuard}, func(k, v []byte) error {

@@ -38,6 +38,7 @@ func (c *checker) partTables() error {
 		// garbage entry.
 		if c.exact == nil {
 			if table.IsFirstOfGroup(k) {
+				// The second argument is a detail to compare besides the key. Tables have none.
 				c.groups.Add(prefix, 0)
 			}
 			return nil

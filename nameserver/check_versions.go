@@ -172,6 +172,7 @@ func (c *checker) version(name nameOf, raw table.RawEntry) error {
 	// of the tables, and also check that no other version has the table.
 	prefix := table.TablePrefix(name.bucket, name.key, e.Table)
 	if c.exact == nil {
+		// The second argument is a detail to compare besides the key. Tables have none.
 		c.groups.Remove(prefix, 0)
 	} else if c.examinesGroup(prefix) {
 		c.mu.Lock()

@@ -260,8 +260,10 @@ func policyCases() section {
 			put("/{b}/private/foo", "private/foo"),
 			set(allow("s3:GetObject", "{b}/*", "")),
 			put("/{c}", ""),
-			// Only the policy's resource must name the bucket {c}. The placeholder {B} keeps the
-			// source bucket out of that replacement, and becomes {b} afterwards.
+			// The bucket {c} gets a policy that allows writes only if they are copies from
+			// {b}/public/. The policy is first written for {b}, and strings.ReplaceAll then turns
+			// each {b} into {c}. The source of the copies must remain {b}, so the condition spells
+			// that bucket {B}, and replaceContent turns {B} into {b} at the end.
 			put("/{c}?policy", strings.ReplaceAll(allow("s3:PutObject", "{b}/*",
 				`"StringLike":{"s3:x-amz-copy-source":"{B}/public/*"}`), "{b}", "{c}")).gives(204).
 				replaceContent("{B}", "{b}"),
@@ -346,9 +348,7 @@ func policyCases() section {
 	}...)}
 }
 
-// replaceContent replaces each occurrence of old in the request body with text. A case needs it to
-// replace the placeholder {b} in only a part of a body: it writes {B} where {b} must stay, and
-// afterwards turns {B} into {b}.
+// replaceContent returns the step with each occurrence of old in its request body replaced by text.
 func (s step) replaceContent(old, text string) step {
 	s.content = strings.ReplaceAll(s.content, old, text)
 	return s
@@ -357,8 +357,9 @@ func (s step) replaceContent(old, text string) step {
 // actionCases check which policy action each operation needs. A policy with only that action must
 // allow the user alt the operation, and a policy with all other actions must not.
 func actionCases() section {
-	// An allowed request may still fail, but with another error than AccessDenied. {v} is an old
-	// version of the object k, and {id} is a multipart upload.
+	// A request that the policy allows may still fail, but with another error than AccessDenied. In
+	// the steps, {v} is the id of an old version of the object k, and {id} is the id of a multipart
+	// upload.
 	bucket := []actionCase{
 		{"s3:ListBucket", []step{get("/{b}"), get("/{b}?list-type=2"), head("/{b}")}},
 		{"s3:ListBucketVersions", []step{get("/{b}?versions")}},
@@ -462,8 +463,9 @@ type actionCase struct {
 	steps  []step
 }
 
-// test returns a case that sends the requests as alt: first under policies that lack one of the
-// actions, and then under a policy with exactly these actions.
+// test returns a case that sends the requests of a.steps as the user alt. The requests must be
+// refused under each policy that lacks one of the actions in a.action, and allowed under a policy
+// with exactly these actions.
 func (a actionCase) test() testCase {
 	resource := `"Resource":["arn:aws:s3:::{c}1","arn:aws:s3:::{c}1/*"]`
 	// policy returns a policy that allows the user alt some actions. The parameter "key" names the
@@ -472,7 +474,8 @@ func (a actionCase) test() testCase {
 		return `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":"{alt}"},"` + key + `":["` +
 			strings.Join(actions, `","`) + `"],` + resource + `}]}`
 	}
-	// asAlt redirects a step to {c}1, the bucket with the policy, and sends it as alt.
+	// asAlt returns a step that the user alt sends, and that goes to the bucket with the policy in
+	// place of {b}. The name of that bucket is {c} with the digit 1 appended.
 	asAlt := func(st step) step {
 		st.target = strings.Replace(st.target, "{b}", "{c}1", 1)
 		return st.by(alt)

@@ -26,9 +26,10 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// nas is a store on a plain directory, whose side files are on a mount of the simulator, as if on a
-// NAS that can hang. Side files are the files that a setting names, but that plain S3 requests do
-// not need: backups, keys, tokens and logs.
+// nas is a store on a plain directory, whose settings name files outside the store: backups, keys,
+// tokens, the sign-on configuration and the access log. Plain S3 requests do not need these files,
+// which the names of the tests call "side files". The files are on a mount of the simulator, which
+// stands for a NAS that can hang.
 type nas struct {
 	*rig.Store
 	t         *testing.T
@@ -48,8 +49,8 @@ rules:
     policies: [AmazonS3ReadOnlyAccess]
 `
 
-// newNAS writes the side files to a mount of the simulator, and a configuration file that names
-// them. It does not start the store.
+// newNAS puts a backup directory, keys, tokens and a sign-on configuration on a mount of the
+// simulator, and writes a configuration file that names them. It does not start the store.
 func newNAS(t *testing.T) *nas {
 	long(t)
 	n := &nas{Store: rig.NewStore(t, "OSTOR_PROFILE=safe"), t: t, simulator: rig.Simulate(t, 1),
@@ -77,11 +78,12 @@ sign-on: NAS/sign-on.yaml
 	return n
 }
 
-// source returns the path of a side file in the simulator's backing directory, which never hangs.
+// source returns the path of a file of the NAS in the simulator's backing directory, which never
+// hangs.
 func (n *nas) source(name string) string { return filepath.Join(n.simulator.Options.Source, name) }
 
-// mounted returns the path of a side file on the mount. Access through this path hangs after a call
-// of n.freeze.
+// mounted returns the path of a file of the NAS on the simulator's mount. Access through this path
+// hangs after a call of n.freeze.
 func (n *nas) mounted(name string) string { return filepath.Join(n.simulator.Mounts()[0], name) }
 
 // args returns the arguments that name the store and its configuration file, followed by more.
@@ -149,9 +151,9 @@ func (n *nas) fetch(url string) harness.Reply {
 	return reply
 }
 
-// TestServeWhileSideFilesHang checks that `ostor serve` starts, serves, reloads and stops while its
-// side files hang. The features that need these files fail meanwhile, and work once the files are
-// back.
+// TestServeWhileSideFilesHang checks that `ostor serve` starts, serves, reloads and stops while the
+// NAS with its backups, keys, tokens and access log hangs. The store itself is not on that NAS. The
+// features that need these files fail meanwhile, and work once the NAS answers again.
 func TestServeWhileSideFilesHang(t *testing.T) {
 	n := newNAS(t)
 	n.freeze()
@@ -161,9 +163,9 @@ func TestServeWhileSideFilesHang(t *testing.T) {
 	n.Endpoint = served.Endpoint
 	n.Put("/"+bucket, "")
 
-	// whileFrozen checks what must work and what must fail while the side files hang. At its end,
-	// it makes the server reload. Its argument is the number of reloads that the log must then
-	// show.
+	// whileFrozen checks what must work and what must fail while the NAS hangs. Then whileFrozen
+	// makes the server reload. The argument is the total number of reloads that the log must show
+	// afterwards.
 	whileFrozen := func(reloads int) {
 		t.Helper()
 		const noEncryption = ""
@@ -212,8 +214,9 @@ func TestServeWhileSideFilesHang(t *testing.T) {
 	n.stopCleanly(p)
 }
 
-// TestClusterWhileSideFilesHang checks that the separate programs, and then an agent, start, serve
-// and stop cleanly while their side files hang.
+// TestClusterWhileSideFilesHang checks that ostor-ns, ostor-os and ostor-s3gw, and then an agent,
+// start, serve and stop cleanly while the NAS with their backups, keys, tokens and access log
+// hangs. The store itself is not on that NAS.
 func TestClusterWhileSideFilesHang(t *testing.T) {
 	n := newNAS(t)
 	n.Init("--config", n.settings)
@@ -279,8 +282,9 @@ func TestAgentStartsServicesWhileItsBackupHangs(t *testing.T) {
 	harness.Within(hang).Until(t, "the restart of a service", func() bool { return active() == 3 })
 }
 
-// TestMistakesInSideFilesAreRefused checks that a side file that is missing, unlike one that hangs,
-// keeps `ostor serve` from starting. The message must name the file.
+// TestMistakesInSideFilesAreRefused checks that `ostor serve` refuses to start if the flag for a
+// key, a token, the access log or a similar file names a path in a missing directory. A file that
+// only hangs does not prevent the start. The message must name the file.
 func TestMistakesInSideFilesAreRefused(t *testing.T) {
 	n := newNAS(t)
 	for _, flag := range []string{"--backup-key-file", "--access-log", "--kms", "--metrics-token", "--oidc-token",

@@ -27,8 +27,8 @@ type Options struct {
 	Update bool // change what was imported before, if it is different in the export now
 	DryRun bool // change nothing, only report
 
-	// Secrets finds access keys that ostor has with another secret key than the export. Without it,
-	// Import finds them only if the management API shows secret keys.
+	// Secrets finds the access keys whose secret key in ostor differs from that in the export. If
+	// Secrets is nil, Import finds such keys only if the management API shows secret keys.
 	Secrets SecretChecker
 }
 
@@ -45,7 +45,9 @@ type Report struct {
 	Notes    []Note `json:"notes"`
 }
 
-// Count says what an import has done with the groups, the users or the service accounts.
+// Count says what an import has done with the groups, the users or the service accounts. Same
+// counts those that the import has left unchanged. That includes those whose state, policy or
+// groups differ from the export, if Options.Update is not set.
 type Count struct {
 	New     int `json:"new"`
 	Changed int `json:"changed"`
@@ -187,9 +189,13 @@ func (i *importer) fail(c *Count, what string, err error) error {
 
 const updateHint = "import-minio-users --update replaces it"
 
-// differs counts a difference between ostor and the export in c, and returns whether the caller
-// must change ostor. Without Update it only adds a note to the report. The parameter "what" is the
-// subject of that note, and field says in what it differs.
+// differs handles a group, user or service account that is different in ostor and in the export. It
+// returns whether the caller must change ostor.
+//
+// With the option Update, differs counts the item as changed, and returns true unless this is a dry
+// run. Without Update, ostor keeps the item as it is. So differs counts the item in c.Same, which
+// means "left unchanged", and adds a note to the report. The parameter "what" names the item in
+// that note, and field names the property that differs.
 func (i *importer) differs(c *Count, what, field string) bool {
 	if i.Update {
 		c.Changed++
@@ -439,8 +445,8 @@ func (i *importer) checkRights(m *wantedUser, sets []account.NewKeySet) error {
 }
 
 // noteDoubt reports that a user or service account is imported as disabled. The parameter "what"
-// names it, and doubt is the reason. The parameter "arguments" completes the command that enables
-// it.
+// names the user or service account, and doubt is the reason. The note suggests the command
+// `ostor admin enable-user -e`, followed by the parameter "arguments".
 func (i *importer) noteDoubt(what, doubt, arguments string) {
 	i.note(what, "it is imported as disabled: "+doubt+". To let it in, run: ostor admin enable-user -e "+arguments)
 }
@@ -492,6 +498,7 @@ func (i *importer) newUser(ctx context.Context, m *wantedUser) (*admin.User, err
 	if err != nil {
 		return nil, err
 	}
+	// The variable "taken" has the error to return if none of the names is free.
 	var taken error
 	for _, name := range m.names {
 		other, err := i.find(ctx, "email", name)
@@ -530,7 +537,8 @@ func keyOf(k *account.NewKey) admin.NewKey {
 	return n
 }
 
-// changeUser compares an existing user with the export, and changes the user if Update is set.
+// changeUser compares an existing user with the export, and changes the user if Update is set. In
+// the report, the user counts as changed even if only their secret key or its expiry changes.
 func (i *importer) changeUser(ctx context.Context, m *wantedUser, u *admin.User) error {
 	c := &i.report.Users
 	groups, err := i.groupsOf(m)
@@ -567,9 +575,10 @@ func orNull(policy json.RawMessage) json.RawMessage {
 // isSamePolicy reports whether two policies are equal. nil and JSON's null both mean no policy.
 func isSamePolicy(a, b json.RawMessage) bool { return isEqual(orNull(a), orNull(b)) }
 
-// replaceKey handles an access key k that ostor has already. If Update is set, it stores k's secret
-// key and expiry, and reports whether that changes anything. keys must contain that access key.
-// Without Update, a different secret key is an error. A dry run only compares the secret keys.
+// replaceKey handles an access key k that ostor has already, and that keys must contain. If Update
+// is set, replaceKey stores the secret key and the expiry of k, and reports whether that has
+// changed anything. Without Update, a different secret key is an error. A dry run only compares the
+// secret keys.
 func (i *importer) replaceKey(ctx context.Context, u *admin.User, keys []admin.Key, k *account.NewKey) (
 	changed bool, err error) {
 	if !i.Update || i.DryRun {
