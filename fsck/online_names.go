@@ -47,8 +47,8 @@ func (r *online) refreshCut(ctx context.Context) error {
 	for _, id := range r.volume.Names {
 		owned := owners.SlotsOf(id)
 		owned.RemoveAll(&owners.Incomplete) // checkSlotTable reports the slots with incomplete names
-		// A task whose slots are now on several servers is split. Each part keeps the task's
-		// position.
+		// A task whose slots are now on several servers is split. Each of the new tasks continues
+		// at t.Key, the key that the original task has reached.
 		for _, t := range r.state.Tasks {
 			t.Slots.KeepAll(&owned)
 			if !t.Slots.Empty() {

@@ -11,7 +11,8 @@ import (
 	"ostor/internal/fault"
 )
 
-// checkBlocks lets an object server verify its next objects, and verifies that each has one name.
+// checkBlocks lets an object server verify its objects for one time slice, from the cursor t.Blocks
+// on. It then verifies that each of these objects has exactly one name.
 func (r *online) checkBlocks(ctx context.Context, t *taskSlice) error {
 	reply, err := r.Servers.Object(t.Service).CheckBlocks(ctx, cluster.CheckBlocksRequest{From: t.Blocks,
 		Payloads: r.Payloads, Skip: r.skipped(), OrphanAge: cmp.Or(r.OrphanAge, 48*time.Hour)})
@@ -29,14 +30,15 @@ func (r *online) checkBlocks(ctx context.Context, t *taskSlice) error {
 	t.Blocks = reply.Next
 	t.done = reply.Done
 	t.Read += int64(len(reply.Objects))
-	t.Orphans += t.orphans // add the orphans of this time slice to the task's total
+	t.Orphans += t.orphans // add the orphans of this time slice to the object server's total
 	if t.done && t.Orphans > 0 {
 		t.found(t.Service, "%d objects have no name", t.Orphans)
 	}
 	return nil
 }
 
-// nameDamaged adds a finding for each damaged object, and one for each name that refers to it.
+// nameDamaged adds a finding for each damaged object, and one for each name that refers to such an
+// object.
 func (r *online) nameDamaged(ctx context.Context, t *taskSlice, damaged []cluster.DamagedObject) error {
 	var ids []cluster.ObjectID
 	for _, d := range damaged {
@@ -97,7 +99,8 @@ func (r *online) checkNamed(ctx context.Context, t *taskSlice, objects []cluster
 }
 
 // countListed returns for each object how many name servers have it in their link index. The
-// objects are sorted, and follow the task's position.
+// objects must be sorted by id. Their ids must be greater than t.Blocks.Object, which is the last
+// object that the check has reached in earlier time slices.
 func (r *online) countListed(ctx context.Context, t *taskSlice, objects []cluster.CheckedObject) (
 	map[cluster.ObjectID]int, error) {
 	var mu sync.Mutex
@@ -106,8 +109,8 @@ func (r *online) countListed(ctx context.Context, t *taskSlice, objects []cluste
 		listed[o.ID] = 0
 	}
 	return listed, askEach(r.volume.Names, func(_ int, id cluster.ServiceID) error {
-		// Read the name server's list page by page, from the task's position up to the last of the
-		// objects.
+		// Read the name server's link index page by page, for the ids after t.Blocks.Object up to
+		// the last of the given objects.
 		for after := t.Blocks.Object; ; {
 			page, err := r.Servers.Name(id).ListNamed(ctx, t.Service, after, objects[len(objects)-1].ID)
 			if err != nil {
@@ -129,9 +132,10 @@ func (r *online) countListed(ctx context.Context, t *taskSlice, objects []cluste
 }
 
 // countOrphans counts the objects that no name server knows, and that still exist after all name
-// servers were asked. The work of clients cannot make an object look like that. A name server knows
-// an object from the creation of its guard until the object is deleted. And it keeps the names of a
-// moved slot until the slot table has changed, which checkUnchanged would notice.
+// servers were asked. Requests that run meanwhile cannot make an object look like an orphan,
+// because a name server knows an object from the creation of its guard until the object is deleted.
+// Nor can the move of a slot: the former name server keeps the slot's names until the slot table
+// has changed, and checkUnchanged would notice that change.
 func (r *online) countOrphans(ctx context.Context, t *taskSlice, ids []cluster.ObjectID) (err error) {
 	// Ask each name server in turn, and remove from ids the objects that it knows.
 	for _, id := range r.volume.Names {

@@ -33,12 +33,13 @@ type task struct {
 	// Read counts the entries, names or objects that have been checked, for the progress report.
 	Read int64 `json:"read"`
 
-	// Slots and Key are the position in stepNames: the slots to check, and the key in the name
-	// server's engine at which to go on.
+	// Slots and Key say where the step stepNames continues: they are the slots to check, and the
+	// key in the name server's engine at which to go on.
 	Slots cluster.SlotSet `json:"slots,omitzero"`
 	Key   []byte          `json:"key,omitempty"`
 
-	// Blocks is the position in stepObjects, and Orphans the number of orphans found so far.
+	// Blocks says at which object and block the step stepObjects continues. Orphans is the number
+	// of orphans found so far.
 	Blocks  cluster.BlockCursor `json:"blocks,omitzero"`
 	Orphans int64               `json:"orphans,omitempty"`
 }

@@ -253,7 +253,7 @@ func (c *checker) embeddedObject(name nameOf, raw table.RawEntry) error {
 // runs after the step checker.heads, which has recorded the embedded objects of all versions.
 func (c *checker) embeddedObjects() error {
 	// The table may still have objects of slots that have moved or are moving. The check skips the
-	// versions of such slots, so the two sides cannot be compared.
+	// versions of such slots, so the table cannot be compared with the versions.
 	if c.hasOthersData() {
 		return nil
 	}

@@ -86,9 +86,10 @@ type run struct {
 // flushTime is how long an interrupted backup tries to save what it has read.
 const flushTime = 5 * time.Second
 
-// Run makes a snapshot, and removes the snapshots from before keepSince, unless that is zero. If
-// Every is set, it prunes only now and then, and checks only a part of the repository's files each
-// time. It can return both a new snapshot and an error.
+// Run makes a snapshot, and removes the snapshots from before keepSince. If keepSince is zero, all
+// snapshots stay, unless DefaultKeep applies. If Every is set, Run prunes only now and then, and
+// checks only a part of the repository's files each time. It can return both a new snapshot and an
+// error.
 func (b *Backup) Run(ctx context.Context, keepSince time.Time) (Report, error) {
 	r, err := b.try(ctx, keepSince)
 	// If the index on the local disk is damaged, the first try has discarded it. The second try
@@ -122,7 +123,7 @@ func (b *Backup) try(ctx context.Context, keepSince time.Time) (_ Report, err er
 		return Report{}, err
 	}
 
-	// Take the repository's lock. If the lock expires during the backup, it cancels ctx.
+	// Take the repository's lock. If the lock expires during the backup, ctx is cancelled.
 	ctx, lose := context.WithCancelCause(ctx)
 	defer lose(nil)
 	// The writes outlive ctx by flushTime, so that the next backup finds what this one has read.
@@ -259,13 +260,15 @@ func (b *Backup) create(ctx context.Context, lock *repository.Lock) error {
 	return err
 }
 
-// limit returns the time before which snapshots may be removed from the open repository. Zero means
+// limit returns the time before which snapshots may be removed from the open repository. That time
+// is keepSince, unless keepSince is zero: then DefaultKeep may set the time. A zero result means
 // that all snapshots stay.
 func (b *Backup) limit(keepSince time.Time) (time.Time, error) {
 	if !keepSince.IsZero() || b.DefaultKeep == 0 {
 		return keepSince, nil
 	}
-	// The default applies only to a repository that scheduled backups have created.
+	// DefaultKeep applies only to a repository that a scheduled backup has created. The method
+	// hasBegun looks for the store's record of such a creation.
 	if createdBySchedule, err := b.hasBegun(); err != nil || !createdBySchedule {
 		return time.Time{}, err
 	}
@@ -434,7 +437,8 @@ func (r *run) recordSnapshot(snap *repository.Snapshot) {
 			r.note(notRecorded, err)
 		}
 	}
-	// If the operator had told the store to forget this location, the new snapshot ends that.
+	// If the operator had told the store to forget the repository at this location, remove the
+	// record of that request, because the location has a snapshot again.
 	if isForgotten(r.Env.FS, r.Backend.String()) {
 		if err := forget(r.Env.FS, afreshPrefix, hashID(r.Backend.String())); err != nil {
 			r.note("later backups will not notice if %s is emptied: %v", r.Backend, err)

@@ -457,7 +457,7 @@ func TestFindInAJoinedRepository(t *testing.T) {
 	s.backup()
 	s.do("DELETE bucket/a", "")
 
-	// Move the repository away, and begin a new one, which lacks the object.
+	// Move the repository away, and create a new one, which lacks the object.
 	dir := s.Backend.String()
 	must.Do(os.Rename(dir, dir+".away"))
 	must.Do(os.Mkdir(dir, 0o700))

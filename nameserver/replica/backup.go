@@ -211,7 +211,7 @@ func (m *Member) copyLocked(ctx context.Context, msg *cluster.ReplicaMessage) (o
 	switch msg.Kind {
 	case cluster.ReplicaCompare:
 		// The sender has about pageBytes in the range, so it is enough to read twice as much. If
-		// that does not reach the end of the range, the two sides differ.
+		// that does not reach the end of the range, the records of the two members differ.
 		have, end, err := m.entries(msg.From, msg.To, 2*pageBytes)
 		return err == nil && bytes.Equal(end, msg.To) && bytes.Equal(digest(have), msg.Digest), err
 	case cluster.ReplicaFill:

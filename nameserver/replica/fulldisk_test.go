@@ -9,8 +9,9 @@ import (
 	"ostor/internal/fault"
 )
 
-// TestLateStartOnFullDisk starts one side long after the other, on a disk without room for the file
-// that ends a term. The term must go on, so that the records are available once both sides run.
+// TestLateStartOnFullDisk starts one name server long after the other, on a disk without room for
+// the file that ends a term. The term must go on, so that the records are available once both name
+// servers run.
 func TestLateStartOnFullDisk(t *testing.T) {
 	inBubble(t, func(t *testing.T, p *pair) {
 		want := p.add()
@@ -34,15 +35,15 @@ func TestLateStartOnFullDisk(t *testing.T) {
 	})
 }
 
-// TestReturnOnFullDisk restarts a side while the disk has few inodes or none. If the new term
-// cannot begin, the side that was alone must go on answering. Once there are inodes again, both
-// sides must have the records.
+// TestReturnOnFullDisk restarts a name server while the disk has few inodes or none. If the new
+// term cannot begin, the name server that was alone must go on answering. Once there are inodes
+// again, both name servers must have the records.
 func TestReturnOnFullDisk(t *testing.T) {
 	for down := range 2 {
 		for inodes := range 4 {
 			t.Run(fmt.Sprintf("side %d, %d inodes", down, inodes), func(t *testing.T) {
 				inBubble(t, func(t *testing.T, p *pair) {
-					// Restart both sides on a mount to which faults can be added.
+					// Restart both name servers on a mount to which faults can be added.
 					p.stop()
 					disk := faultfs.New(p.fs, 1)
 					p.fs = disk
@@ -51,8 +52,8 @@ func TestReturnOnFullDisk(t *testing.T) {
 					}
 					p.settle()
 
-					// One side goes down, and misses a change. When it returns, the disk lets only
-					// a few more of the files that mark terms be created.
+					// One name server goes down, and misses a change. When it returns, the disk
+					// lets only a few more of the files that mark terms be created.
 					p.sides[down].kill()
 					want := p.add()
 					disk.Add(faultfs.Rule{Ops: faultfs.OpCreate | faultfs.OpMkdir, Name: Dir + "/*/*", Skip: inodes,
@@ -68,7 +69,7 @@ func TestReturnOnFullDisk(t *testing.T) {
 						}
 					}
 
-					// Once the disk has free inodes again, the side that came back gets the
+					// Once the disk has free inodes again, the name server that came back gets the
 					// records, and can serve them alone.
 					disk.Clear()
 					p.compare()

@@ -51,7 +51,7 @@ func TestBackupReplacesPrimaryWithoutLease(t *testing.T) {
 					t.Errorf("the backup has taken a change after %v, want at most %v", waited, 2*failoverTimeout)
 				}
 
-				// When the hang is over, both sides must have that change.
+				// When the hang is over, both name servers must have that change.
 				readers.Wait()
 				time.Sleep(hang)
 				p.compare()

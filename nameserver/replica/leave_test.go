@@ -10,7 +10,7 @@ import (
 	"ostor/internal/cluster"
 )
 
-// leave ends the process of a side like a planned stop.
+// leave ends the process of a name server like a planned stop.
 func (s *side) leave() {
 	s.process.Load().Leave(context.Background())
 	s.kill()
@@ -83,7 +83,7 @@ func TestReturnDelaysNobody(t *testing.T) {
 // TestLeaveKeepsTerm stops and restarts members while no request comes. The term must go on, so
 // that both copies stay valid.
 func TestLeaveKeepsTerm(t *testing.T) {
-	// Each case lists the sides that stop, and then start again, in that order.
+	// Each case lists the name servers that stop, and then start again, in that order.
 	for _, order := range [][]int{{0}, {1}, {0, 1}, {1, 0}} {
 		t.Run(fmt.Sprint(order), func(t *testing.T) {
 			inBubble(t, func(t *testing.T, p *pair) {
@@ -98,7 +98,7 @@ func TestLeaveKeepsTerm(t *testing.T) {
 				}
 				time.Sleep(failoverTimeout)
 
-				// Side 0 must still be the primary, side 1 the backup, and the term the same.
+				// Server 0 must still be the primary, server 1 the backup, and the term the same.
 				p.atOnce(p.sides[0].process.Load(), (*process).add, 2)
 				if _, err := p.sides[1].process.Load().get(t.Context()); err == nil {
 					t.Error("the backup has taken over")
@@ -119,7 +119,8 @@ func TestLeaveToOldFiles(t *testing.T) {
 			p.add()
 			p.settle()
 
-			// Save the files, make a second change, and restart one side with the saved files.
+			// Save the files, make a second change, and restart one name server with the saved
+			// files.
 			s := p.sides[stays]
 			old := p.fs.(*memfs.FS).CrashClone(memfs.Everything)
 			p.add()
@@ -128,7 +129,7 @@ func TestLeaveToOldFiles(t *testing.T) {
 			copyTree(t, old, p.fs, s.dir())
 			q := s.start()
 
-			// Announce the stop of the other side, which has the second change.
+			// Announce the stop of the other name server, which has the second change.
 			other := s.other().process.Load().currentState()
 			r, err := q.Handle(t.Context(),
 				cluster.ReplicaMessage{Kind: cluster.ReplicaLeave, Term: other.term, Seq: other.seq})

@@ -30,8 +30,8 @@ var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 = from the cl
 
 const failoverTimeout = time.Second
 
-// pair is two name servers on one mount, called sides. Both keep the records that belong to side 0,
-// which is called the home.
+// pair is two name servers on one mount, which have the numbers 0 and 1. Both keep the records that
+// belong to server 0, which is called the home.
 type pair struct {
 	t      *testing.T
 	fs     fsbackend.FS
@@ -42,7 +42,7 @@ type pair struct {
 	slowStat atomic.Int64
 
 	freshNames bool           // for Options.FreshNames
-	mounts     []fsbackend.FS // the mount of each side; if nil, both sides use fs
+	mounts     []fsbackend.FS // the mount of each name server; if nil, both name servers use fs
 }
 
 // side is one name server of a pair. It outlives the processes that run it.
@@ -50,7 +50,7 @@ type side struct {
 	pair       *pair
 	at         int // index in pair.sides
 	generation uint64
-	process    atomic.Pointer[process] // nil while the side is down
+	process    atomic.Pointer[process] // nil while the name server is down
 }
 
 // process is one process of a name server. While it is frozen it does nothing.
@@ -98,7 +98,7 @@ func (p *process) thaw() {
 // tables has the tags of the tables with records, as a real name server has them.
 var tables = []byte{'B', 'b', 'r'}
 
-// newPair returns two sides on a mount in memory. Their directories exist, but they are not
+// newPair returns two name servers on a mount in memory. Their directories exist, but they are not
 // started.
 func newPair(t *testing.T) *pair {
 	p := &pair{t: t, fs: memfs.New()}
@@ -171,7 +171,7 @@ func (f frozenFS) do(work func() error) error {
 	return nil
 }
 
-// start starts the next process of a side.
+// start starts the next process of a name server.
 func (s *side) start() *process {
 	s.generation++
 	p := &process{side: s}
@@ -207,7 +207,8 @@ func (s *side) start() *process {
 	if s.pair.mounts != nil {
 		o.FS = s.pair.mounts[s.at]
 	}
-	// Side 1 keeps a copy of the other side's records, under a prefix as in a real name server.
+	// Server 1 keeps a copy of the other name server's records, under a prefix as in a real name
+	// server.
 	if s.at == 1 {
 		o.Prefix = []byte("cHOME")
 	}
@@ -225,7 +226,7 @@ func (s *side) start() *process {
 	return p
 }
 
-// kill ends the process of a side like kill -9.
+// kill ends the process of a name server like kill -9.
 func (s *side) kill() {
 	if p := s.process.Swap(nil); p != nil {
 		p.owner.Lose()
@@ -235,13 +236,13 @@ func (s *side) kill() {
 	}
 }
 
-// destroy kills the process of a side and removes all its files.
+// destroy kills the process of a name server and removes all its files.
 func (s *side) destroy() {
 	s.kill()
 	s.removeFiles()
 }
 
-// removeFiles removes everything in the directory of a side, but keeps the directory.
+// removeFiles removes everything in the directory of a name server, but keeps the directory.
 func (s *side) removeFiles() {
 	var remove func(string)
 	remove = func(name string) {
@@ -331,7 +332,7 @@ func (p *process) get(ctx context.Context) (n uint64, err error) {
 	return n, err
 }
 
-// callAny calls f on both sides until one succeeds, for at most a minute.
+// callAny calls f on both name servers until one succeeds, for at most a minute.
 func (p *pair) callAny(f func(*process) (uint64, error)) uint64 {
 	p.t.Helper()
 	var errs []error
@@ -351,23 +352,23 @@ func (p *pair) callAny(f func(*process) (uint64, error)) uint64 {
 	return 0
 }
 
-// add increments the counter at whichever side answers, and returns its new value.
+// add increments the counter at whichever name server answers, and returns its new value.
 func (p *pair) add() uint64 {
 	return p.callAny(func(q *process) (uint64, error) { return q.add(p.t.Context()) })
 }
 
-// get reads the counter at whichever side answers.
+// get reads the counter at whichever name server answers.
 func (p *pair) get() uint64 {
 	return p.callAny(func(q *process) (uint64, error) { return q.get(p.t.Context()) })
 }
 
-// settle waits until both sides have the records, so that one is the primary and the other its
-// backup in the same term. It gives up after 120 failover timeouts.
+// settle waits until both name servers have the records, so that one is the primary and the other
+// its backup in the same term. It gives up after 120 failover timeouts.
 func (p *pair) settle() {
 	p.t.Helper()
 	for range 1200 {
-		// The sides may be exchanging their roles, and only one copy is valid during that. Wait
-		// until it is over.
+		// The name servers may be exchanging their roles, and only one copy of the records is valid
+		// meanwhile. Wait until the exchange is over.
 		synctest.Wait()
 		a, b := p.sides[0].process.Load(), p.sides[1].process.Load()
 		if a != nil && b != nil {
@@ -383,15 +384,15 @@ func (p *pair) settle() {
 	p.t.Fatalf("the records are not on both sides: %s, %s", p.sides[0].process.Load(), p.sides[1].process.Load())
 }
 
-// compare checks that both sides have the same records.
+// compare checks that both name servers have the same records.
 func (p *pair) compare() {
 	p.t.Helper()
 	p.settle()
 	var all [2][]cluster.ReplicaEntry
 	for i, s := range p.sides {
 		var err error
-		// Read the whole table 'r', to which the tests write. It has far less than the limit of 1
-		// MiB.
+		// Read the whole table 'r', to which the tests write. The table is far smaller than the
+		// limit of 1 MiB.
 		all[i], _, err = s.process.Load().entries([]byte("r"), []byte("s"), 1<<20)
 		if err != nil {
 			p.t.Fatal(err)
@@ -415,7 +416,7 @@ func (p *pair) stop() {
 	}
 }
 
-// inBubble runs a test with two started sides, in the simulated time of package synctest.
+// inBubble runs a test with two started name servers, in the simulated time of package synctest.
 // Options.FreshNames is off.
 func inBubble(t *testing.T, f func(t *testing.T, p *pair)) { inBubbleWith(t, false, f) }
 
@@ -432,8 +433,8 @@ func inBubbleWith(t *testing.T, freshNames bool, f func(t *testing.T, p *pair)) 
 	})
 }
 
-// TestOneDown kills, freezes or destroys one side after the other. No change may be lost, and the
-// other side must accept changes.
+// TestOneDown kills, freezes or destroys one name server after the other. No change may be lost,
+// and the other name server must accept changes.
 func TestOneDown(t *testing.T) {
 	for _, how := range []string{"killed", "frozen", "destroyed"} {
 		for _, first := range []int{0, 1} {
@@ -441,7 +442,7 @@ func TestOneDown(t *testing.T) {
 				inBubble(t, func(t *testing.T, p *pair) {
 					p.add() // this change comes before the partner has a copy
 					want := uint64(1)
-					// The two sides fail in turn, twice each.
+					// The two name servers fail in turn, twice each.
 					for i := range 4 {
 						p.settle()
 						s := p.sides[(first+i)%2]
@@ -454,7 +455,7 @@ func TestOneDown(t *testing.T) {
 							s.process.Load().freeze()
 						}
 
-						// The other side must accept changes.
+						// The other name server must accept changes.
 						q := s.other().process.Load()
 						for range 3 {
 							want++
@@ -463,7 +464,7 @@ func TestOneDown(t *testing.T) {
 							}
 						}
 
-						// The failed side comes back, and must not answer with an old value.
+						// The failed name server comes back, and must not answer with an old value.
 						if how == "frozen" {
 							s.process.Load().thaw()
 							if n, err := s.process.Load().get(t.Context()); err == nil && n != want {
@@ -534,8 +535,8 @@ func TestStoredRoleProvesNoCopy(t *testing.T) {
 	}
 }
 
-// TestHomeBecomesPrimaryAgain kills side 0, to which the records belong. It checks that this side
-// becomes the primary again some time after its return, and that no change is lost.
+// TestHomeBecomesPrimaryAgain kills server 0, to which the records belong. It checks that this name
+// server becomes the primary again some time after its return, and that no change is lost.
 func TestHomeBecomesPrimaryAgain(t *testing.T) {
 	inBubble(t, func(t *testing.T, p *pair) {
 		p.add()
@@ -567,7 +568,7 @@ func TestReadDuringHandBack(t *testing.T) {
 		p.add()
 		p.settle()
 
-		// Make side 1 the primary, with side 0 as its backup.
+		// Make server 1 the primary, with server 0 as its backup.
 		p.sides[0].kill()
 		p.add()
 		home := p.sides[0].start()
@@ -631,8 +632,8 @@ func TestCloseKeepsTerm(t *testing.T) {
 
 func (p *process) freezePartner() { p.side.other().process.Load().freeze() }
 
-// TestOldFiles replaces the files of side 0, to which the records belong, by an older copy. That
-// side must not answer with the old records.
+// TestOldFiles replaces the files of server 0, to which the records belong, by an older copy. That
+// name server must not answer with the old records.
 func TestOldFiles(t *testing.T) {
 	inBubble(t, func(t *testing.T, p *pair) {
 		p.add()
@@ -646,7 +647,7 @@ func TestOldFiles(t *testing.T) {
 			p.add()
 		}
 
-		// Restart side 0 with the saved files.
+		// Restart server 0 with the saved files.
 		p.sides[0].kill()
 		p.sides[0].removeFiles()
 		copyTree(t, old, p.fs, p.sides[0].dir())
@@ -661,8 +662,9 @@ func TestOldFiles(t *testing.T) {
 	})
 }
 
-// TestTermOfFormerProcess ends a term on the mount without storing that in any member, as a former
-// process of a member can. The records must stay available, and must be on both sides again.
+// TestTermOfFormerProcess records the end of a term on the mount, while the stored state of
+// both members still has that term. A former process of a member can cause this situation. The
+// records must stay available, and both name servers must have them again.
 func TestTermOfFormerProcess(t *testing.T) {
 	for _, side := range []int{0, 1} {
 		for _, when := range []string{"after a change", "before the start", "late"} {
@@ -673,7 +675,8 @@ func TestTermOfFormerProcess(t *testing.T) {
 					home := p.sides[0].process.Load()
 					before := home.currentState()
 
-					// Stop both sides. In the case "late", restart them before the term is ended.
+					// Stop both name servers. In the case "late", restart them before the term is
+					// ended.
 					p.sides[0].kill()
 					if when == "after a change" { // only the backup gets this change
 						msg := cluster.ReplicaMessage{Kind: cluster.ReplicaChange, Home: p.sides[0].id(),
@@ -690,9 +693,9 @@ func TestTermOfFormerProcess(t *testing.T) {
 						time.Sleep(4 * failoverTimeout)
 					}
 
-					// End the term on the mount in the name of one side. Side 0 is the home of the
-					// records. The members find that out at their start, or else with their next
-					// periodic check.
+					// End the term on the mount in the name of one name server. Server 0 is the
+					// home of the records. The members notice the end of the term at their start,
+					// or else with their next periodic check.
 					if won, err := home.terms.end(before.term, side == 0); err != nil || !won {
 						t.Fatalf("the term was not ended: %v, %v", won, err)
 					}
@@ -704,7 +707,9 @@ func TestTermOfFormerProcess(t *testing.T) {
 					}
 					time.Sleep(2 * failoverTimeout)
 
-					// The records must be available, and on both sides in a new term.
+					// The pair must accept a change. Both name servers must then have the same
+					// records, and be in a new term. The records must survive the loss of one name
+					// server's files.
 					if n := p.add(); n != 2 {
 						t.Errorf("the counter is %d, want 2", n)
 					}
@@ -741,15 +746,15 @@ func TestSlowMount(t *testing.T) {
 	})
 }
 
-// TestNoHandBackBeforeAgreement restarts side 1 as a primary that lacks a change which its backup
-// has. Side 1 must not return the role of primary to side 0 before it knows that both sides have
-// the same records.
+// TestNoHandBackBeforeAgreement restarts server 1 as a primary that lacks a change which its backup
+// has. Server 1 must not return the role of primary to server 0 before it knows that both name
+// servers have the same records.
 func TestNoHandBackBeforeAgreement(t *testing.T) {
 	inBubble(t, func(t *testing.T, p *pair) {
 		p.add()
 		p.settle()
 
-		// Make side 1 the primary, with side 0 as its backup.
+		// Make server 1 the primary, with server 0 as its backup.
 		p.sides[0].kill()
 		p.add()
 		p.sides[0].start()
@@ -877,7 +882,7 @@ func (p *pair) history(rnd *rand.Rand) (changes, reads int) {
 		work.Wait()
 	}()
 
-	// Each client sends requests to random sides, with random pauses.
+	// Each client sends requests to random name servers, with random pauses.
 	for range 6 {
 		work.Go(func() {
 			for !over.Load() {
@@ -895,8 +900,8 @@ func (p *pair) history(rnd *rand.Rand) (changes, reads int) {
 	over.Store(true)
 	work.Wait()
 
-	// Once the faults have stopped, both sides must get the same records. The counter must be at
-	// least the highest value that a client has seen.
+	// Once the faults have stopped, both name servers must get the same records. The counter must
+	// be at least the highest value that a client has seen.
 	p.faulty.Store(false)
 	p.compare()
 	if n := p.get(); n < seen.highest {
@@ -973,8 +978,8 @@ func (o *observations) addRead(n, before uint64) {
 	o.reads++
 }
 
-// injectRandomFault makes one side fail for some time, and brings it back. It adds to work the
-// cleanup that is still running when it returns.
+// injectRandomFault makes one name server fail for some time, and brings that server back. Any
+// cleanup that outlasts the call runs in the wait group "work".
 func (p *pair) injectRandomFault(work *sync.WaitGroup) {
 	s := p.sides[p.random(2)]
 	q := s.process.Load()
@@ -1002,10 +1007,10 @@ func (p *pair) injectRandomFault(work *sync.WaitGroup) {
 		q.thaw()
 		time.Sleep(pause)
 		s.other().process.Load().thaw()
-	case 4: // destroy a side while the other one has all records
+	case 4: // destroy a name server while the other one has all records
 		p.faulty.Store(false)
-		// Wait until side 0 is the primary. Otherwise the sides will soon exchange their roles, and
-		// only one can use its copy during that.
+		// Wait until server 0 is the primary. Otherwise the name servers will soon exchange their
+		// roles, and only one of them can use its copy during the exchange.
 		p.settle()
 		for p.sides[0].process.Load().currentState().role != primary {
 			time.Sleep(failoverTimeout)
@@ -1015,7 +1020,7 @@ func (p *pair) injectRandomFault(work *sync.WaitGroup) {
 		time.Sleep(pause)
 		s.start()
 		p.faulty.Store(true)
-	case 5: // replace a frozen process, which then continues without knowing that
+	case 5: // replace a frozen process, which then continues, unaware of its successor
 		q.freeze()
 		time.Sleep(pause)
 		q.owner.Lose()

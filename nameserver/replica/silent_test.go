@@ -14,8 +14,8 @@ import (
 	"ostor/internal/testkit/must"
 )
 
-// onCephFS runs a test on a simulated CephFS. Both sides have the records, the counter is 1, and
-// side 0 is the primary.
+// onCephFS runs a test on a simulated CephFS. Both name servers have the records, the counter is 1,
+// and server 0 is the primary.
 func onCephFS(t *testing.T, run func(t *testing.T, p *pair, mounts [2]*cephlike.Mount)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -38,12 +38,12 @@ func onCephFS(t *testing.T, run func(t *testing.T, p *pair, mounts [2]*cephlike.
 	})
 }
 
-// TestReadsGoOnWhileALostHostBlocks loses the host of one side, once for each side. The term cannot
-// end before the file system evicts that host. A change waits meanwhile, and must not stop the
-// reads.
+// TestReadsGoOnWhileALostHostBlocks loses the host of one name server, once for each name server.
+// The term cannot end before the file system evicts that host. A change waits meanwhile, and must
+// not stop the reads.
 func TestReadsGoOnWhileALostHostBlocks(t *testing.T) {
 	t.Parallel()
-	// The index of a name is the number of the side that has this role.
+	// The index of each role in this list is the number of the name server that has that role.
 	for lost, name := range []string{"primary", "backup"} {
 		t.Run(name, func(t *testing.T) {
 			onCephFS(t, func(t *testing.T, p *pair, mounts [2]*cephlike.Mount) {
@@ -90,15 +90,15 @@ func TestReadsGoOnWhileALostHostBlocks(t *testing.T) {
 	}
 }
 
-// TestReadsGoOnRightAfterANewTerm loses the host of one side just after a term has begun, on a
-// simulated CephFS. The survivor must still answer reads without waiting for that host.
+// TestReadsGoOnRightAfterANewTerm loses the host of one name server just after a term has begun, on
+// a simulated CephFS. The survivor must still answer reads without waiting for that host.
 //
 // That works only if the lost host had a capability for the directory in which members wait for
 // lost hosts (see awaitDirectory). The end of the former term has revoked it, so the host must get
 // it again at once, and not only with the next regular run of capabilityJob.
 func TestReadsGoOnRightAfterANewTerm(t *testing.T) {
 	t.Parallel()
-	// The index of a name is the number of that side.
+	// The home is server 0 and the partner is server 1, like their indexes in this list.
 	for lost, name := range []string{"home", "partner"} {
 		// Try several moments within the interval of capabilityJob.
 		for phase := time.Duration(0); phase < capabilityEvery*failoverTimeout; phase += failoverTimeout / 2 {
@@ -223,11 +223,12 @@ func TestBackupShowsTheRecordsBesideAChangeInDoubt(t *testing.T) {
 	})
 }
 
-// TestFrozenMemberFindsTheEndOfItsTerm thaws each side after the other side has gone on alone.
-// Although the two cannot reach each other, the thawed side must not answer with its old records.
+// TestFrozenMemberFindsTheEndOfItsTerm thaws each name server after the other name server has gone
+// on alone. Although the two cannot reach each other, the thawed name server must not answer with
+// its old records.
 func TestFrozenMemberFindsTheEndOfItsTerm(t *testing.T) {
 	t.Parallel()
-	// The index of a name is the number of the side that has this role.
+	// The index of each role in this list is the number of the name server that has that role.
 	for frozen, name := range []string{"primary", "backup"} {
 		t.Run(name, func(t *testing.T) {
 			onCephFS(t, func(t *testing.T, p *pair, _ [2]*cephlike.Mount) {
@@ -236,7 +237,8 @@ func TestFrozenMemberFindsTheEndOfItsTerm(t *testing.T) {
 				sleeper.setCut(true)
 				other.setCut(true)
 				sleeper.freeze()
-				// After the failover timeout, the other side has ended the term and is alone.
+				// After the failover timeout, the other name server has ended the term and is
+				// alone.
 				time.Sleep(3 * failoverTimeout)
 				if n, err := other.add(t.Context()); n != 2 || err != nil {
 					t.Fatalf("a change returns %d, %v", n, err)

@@ -51,7 +51,7 @@ func (in *inspector) log(f *file) error {
 		field{"bytes", h.SizeBytes}, field{"generation", h.Generation},
 		field{"first_lsn", h.First}, crcField(binary.LittleEndian.Uint32(b[crcOffset:])))
 
-	// Print and verify the records. off follows the position of each record in the file.
+	// Print and verify the records. off is the offset of the current record in the file.
 	dir := f.dir
 	if f.svc != nil {
 		dir = genDir(f)

@@ -86,7 +86,7 @@ func Create(ctx context.Context, l *Lock, id, store, passphrase string) (repo *R
 
 // Open opens a repository. It changes nothing. The packs are listed when they are needed.
 //
-// A backend has several headers if a new repository was begun in it while the old files were
+// A backend has several headers if a new repository was created in it while the old files were
 // missing, and these came back later. The names of files and the numbers of blobs follow the clock
 // and do not collide, so Open treats all files as one repository.
 func Open(ctx context.Context, be backend.Backend, passphrase string) (*Repository, error) {
@@ -203,7 +203,7 @@ func IsHidden(ctx context.Context, be backend.Backend) (bool, error) {
 }
 
 // findHeaders returns the newest intact header of each id. If the backend has snapshots but no
-// header, it reports damage and not ErrNone, so that no backup begins a new repository on top of
+// header, it reports damage and not ErrNone, so that no backup creates a new repository on top of
 // these snapshots.
 func (r *Repository) findHeaders(ctx context.Context) (headers []header, err error) {
 	heads, err := r.list(ctx, headerDir)

@@ -39,7 +39,7 @@ type Repository struct {
 	Local *spill.Dir
 
 	backend backend.Backend
-	headers []header    // the headers that the passphrase opens; several if the repository was begun twice
+	headers []header    // the headers that the passphrase opens; one per merged repository
 	keys    []masterKey // the master key of each header; new files use the first
 	foreign bool        // the backend also has a header that the passphrase does not open
 	ids     []string    // the ids in the names of all header files

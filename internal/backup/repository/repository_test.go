@@ -384,7 +384,7 @@ func TestPassphrase(t *testing.T) {
 }
 
 // TestMixedFiles mixes the files of two repositories of one store, as happens if a new repository
-// was begun while the old files were missing. They must work as one repository, unless their
+// was created while the old files were missing. They must work as one repository, unless their
 // passphrases differ.
 func TestMixedFiles(t *testing.T) {
 	t.Parallel()

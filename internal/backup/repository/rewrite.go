@@ -11,8 +11,8 @@ import (
 // blob.
 //
 // The blobs keep their numbers, so no snapshot changes. A blob that differs from the hash in its
-// label counts as unreadable, because a new label would hide that it is wrong. The old packs are
-// removed when the new ones are durable.
+// label counts as unreadable, because a new label would hide that the blob is wrong. The old packs
+// are removed once the new ones are durable.
 func (w *Writer) rewrite(ctx context.Context, packs []pack, wanted func(Ref) bool, set *liveSet) error {
 	if copied, err := w.copyPacks(ctx, packs, wanted, set); !copied {
 		return err
@@ -26,24 +26,26 @@ func (w *Writer) copyPacks(ctx context.Context, packs []pack, wanted func(Ref) b
 	labels := map[Ref]label{}
 	size := 0
 
-	// Collect the wanted blobs and their labels, which have their source ids and hashes. Go from
-	// the oldest pack to the newest, so that the label of the newest copy wins.
+	// Collect the wanted blobs and their labels, which have the blobs' source ids and hashes. Go
+	// from the oldest pack to the newest, so that the label of the newest copy wins.
 	slices.SortFunc(packs, func(x, y pack) int { return cmp.Compare(x.serial, y.serial) })
 	for _, p := range packs {
 		slots, err := w.repo.table(ctx, p)
-		// If a snapshot is broken, the live set is incomplete. In that case an unreadable table
-		// stops the rewrite.
 		if isDamage(err) && len(set.broken) == 0 {
-			// The table is unreadable, so try to get each live blob in the pack's range from other
-			// packs.
+			// The pack's table of blobs is damaged or missing. But no snapshot is broken, so the
+			// live set is complete. Collect each live blob whose number is in the pack's range, in
+			// order to read it from another pack.
 			refs = slices.AppendSeq(refs, set.live.between(p.first, p.last, nil))
 			continue
 		}
 		if err != nil {
+			// Give up, and keep the old packs. If the error is damage, then a snapshot is broken
+			// too, so the live set cannot tell which blobs of this pack are needed. Only other
+			// errors are returned to the caller.
 			return false, unlessDamage(err)
 		}
 		for _, s := range slots {
-			// This copy is newer, so forget the label of an older one.
+			// This pack has a newer copy of the blob, so forget the label from any older pack.
 			delete(labels, s.ref)
 			if wanted(s.ref) {
 				refs = append(refs, s.ref)

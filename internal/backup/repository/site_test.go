@@ -25,7 +25,7 @@ import (
 func init() { passwordcost.ScryptWorkFactor = 4 }
 
 // memory is a backend in memory. It panics if a name is written twice, and can stop working after a
-// number of changes.
+// given number of writes and removals.
 type memory struct {
 	mu      sync.Mutex
 	files   map[string][]byte
@@ -120,18 +120,23 @@ type site struct {
 	local   string
 	key     masterKey // lets a test encrypt without the cost of scrypt
 	rand    *rand.Rand
-	now     state       // what the store has at present
+	now     state       // the keys and contents that the store has at present
 	states  []state     // the state that each snapshot has saved, indexed by Snapshot.Changed
 	first   time.Time   // the time of the first snapshot
-	batch   int         // the value for spill.Dir.Batch
+	batch   int         // how many elements a local table collects in memory (spill.Dir.Batch)
 	kept    *Repository // is reused by each backup, as in a server; nil = each backup opens its own
 }
 
 const testStore = "0123456789abcdef"
 
-// newSite returns an empty store with an empty backend, and makes the test parallel.
+// newSite returns an empty simulated store with an empty backend in memory, and makes the test
+// parallel.
 func newSite(t *testing.T) *site {
 	t.Parallel()
+	// With changes at -1, all writes and removals in the backend succeed. The field "now" has the
+	// keys and contents of the simulated store, and "first" is the time that the first snapshot
+	// will get. With batch at 8, the repository's local tables, such as its index, collect only 8
+	// elements in memory before they write them to the disk.
 	s := &site{T: t, backend: &memory{files: map[string][]byte{}, times: map[string]time.Time{},
 		stamps: map[string]int{}, changes: -1},
 		local: t.TempDir(), rand: testseed.Rand(t), now: state{}, first: time.Now().Add(-time.Hour), batch: 8}
@@ -150,7 +155,8 @@ func bothKinds(t *testing.T, test func(*site)) {
 	}
 }
 
-// clone returns a copy of the store and its backend, in which no fault is pending.
+// clone returns a copy of the store and its backend. All reads, writes and removals succeed in the
+// copy, even if the original backend was set to fail.
 func (s *site) clone() *site {
 	c := *s
 	c.backend = &memory{files: maps.Clone(s.backend.files), times: maps.Clone(s.backend.times),
@@ -245,8 +251,8 @@ func (s *site) backup(keep int) error {
 	return w.Finish(ctx)
 }
 
-// supply implements Supply. It returns the store's content of the entry's key, if that is still the
-// saved one.
+// supply implements Supply. It returns the store's content of the entry's key, if the store still
+// has the content that the entry has saved.
 func (s *site) supply(_ context.Context, _ cluster.ServiceID, e *Entry, _ int) (SourceID, []byte, error) {
 	if content := s.now[string(e.Key)]; sourceIDOf(content) == SourceID(e.Value) {
 		return sourceIDOf(content), []byte(content), nil
@@ -285,7 +291,7 @@ func (s *site) addSnapshot(w *Writer) error {
 }
 
 // writeChanges writes a run with the keys that differ between before and s.now. A removed key gets
-// an empty entry. Any other has its content's source id as its value.
+// an empty entry. The entry of any other key has the source id of the key's content as its value.
 func (s *site) writeChanges(w *Writer, before state) (_ Run, err error) {
 	all := maps.Clone(before)
 	out := w.NewRun()

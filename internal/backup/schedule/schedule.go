@@ -11,7 +11,8 @@
 //
 //     Why: each host would otherwise make its own backup in each interval, and load the index.
 //
-//  3. Without backup-keep, snapshots are removed only from a repository that these jobs have begun.
+//  3. Without backup-keep, snapshots are removed only from a repository that these jobs have
+//     created.
 //
 //     Why: without a limit, frequent snapshots would fill any disk. But another repository may have
 //     years of snapshots, and may appear at the same path at any time. So the jobs know a

@@ -17,8 +17,9 @@ import (
 	"ostor/internal/iam/entity"
 )
 
-// admit finds or makes a person's user, gives that user the rights of the rules, and returns the
-// user's id. If it fails, the person is locked out, unless they have exactly what the rules give.
+// admit finds or makes a person's user, gives that user the rights that the matching rules grant,
+// and returns the user's id. If it fails, the person is locked out, unless their user has exactly
+// these rights.
 func (s *Service) admit(ctx context.Context, who person) (entity.ID, error) {
 	// A person who closes the page must not interrupt the withdrawal of rights.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), storeTimeout)
@@ -28,7 +29,7 @@ func (s *Service) admit(ctx context.Context, who person) (entity.ID, error) {
 	chosen, grant, refusal := s.config.decide(who)
 	p := account.Person{Account: chosen, Link: s.config.linkOf(who)}
 
-	// Lock the person out of all other accounts of the rules.
+	// Lock the person out of every other account that the configured rules name.
 	for _, other := range s.config.accountsExcept(chosen) {
 		if chosen != "" && s.sameAccount(ctx, chosen, other) {
 			continue
@@ -72,8 +73,8 @@ func (s *Service) enter(ctx context.Context, who person, p account.Person, grant
 		return 0, forbidden("Your team's account is disabled. Ask the operator.")
 	}
 
-	// A user's Link says which person of the identity provider has the user. The transaction
-	// "enter" finds the user, links them to this person, and sets their rights.
+	// A user's Link has the issuer and subject of the person who signs in as that user. The
+	// transaction "enter" finds the user, links them to this person, and sets their rights.
 	var user *entity.Entity
 	var vacated bool // true once the person who had this IAM user before has been locked out
 	enter := func(t *iam.Tx) (err error) {
@@ -100,8 +101,9 @@ func (s *Service) enter(ctx context.Context, who person, p account.Person, grant
 		return setRights(t, user, grant)
 	}
 
-	// If the user belongs to another person, lock that person out, and only then change the link.
-	// If the lock-out fails, the next sign-in still finds the old link, and repeats the lock-out.
+	// If the user belongs to another person, lock that person out, and only then change the user's
+	// Link. If the lock-out fails, the next sign-in still finds the former person in that field,
+	// and repeats the lock-out.
 	err = s.change(ctx, accountID, enter)
 	if errors.Is(err, errOccupied) {
 		former := account.Person{Account: p.Account, Link: user.Link}
@@ -149,8 +151,8 @@ func (c *Config) userOf(t *iam.Tx, who person, named string) (*entity.Entity, er
 	}
 	made, err := t.Create(iam.New{Kind: entity.User, Name: name})
 	if errors.Is(err, fault.Exists) || errors.Is(err, fault.Invalid) {
-		// Append 8 hex digits from the person's link, within the 64 characters that a name may
-		// have.
+		// Append 8 hex digits from a hash of the person's issuer and subject, within the 64
+		// characters that a name may have.
 		made, err = t.Create(iam.New{Kind: entity.User,
 			Name: fmt.Sprintf("%.55s-%.4x", name, sha256.Sum256([]byte(link)))})
 	}

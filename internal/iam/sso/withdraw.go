@@ -163,7 +163,8 @@ func (s *Service) retry(ctx context.Context, p account.Person) error {
 // their keys. It does nothing if the user has exactly the grant w.unless, or does not exist.
 //
 // Sessions and keys must end too. Otherwise they would keep what inline and bucket policies allow,
-// without the denials of the rules, or get the rights of the user's next person.
+// even what the removed groups and managed policies have denied. Or they would get the rights of
+// the next person who signs in as this user.
 func (s *Service) lockOut(ctx context.Context, w *withdrawal) error {
 	accountID, err := s.accounts.FindEmailID(ctx, w.Account)
 	if errors.Is(err, fault.Invalid) && !errors.Is(err, account.ErrAmbiguousEmail) {

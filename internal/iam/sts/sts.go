@@ -1,6 +1,7 @@
 // Package sts is the Security Token Service: AssumeRole, AssumeRoleWithWebIdentity, GetSessionToken
-// and GetCallerIdentity. It knows forms, but no HTTP and no signatures. Package iam decides whom a
-// role trusts, and package account makes the keys. It has no goroutines and no locks.
+// and GetCallerIdentity. It gets the parameters of a request as a parsed form, and handles neither
+// HTTP nor signatures. Package iam decides whom a role trusts, and package account makes the keys.
+// Package sts has no goroutines and no locks.
 //
 // # Rules
 //
@@ -54,7 +55,8 @@ type Accounts interface {
 	CreateSession(ctx context.Context, n account.NewSession) (account.Temporary, error)
 }
 
-// Request is a form whose signature was verified.
+// Request is a request to the Security Token Service, with its parameters in Form. The gateway has
+// verified its signature. Only an action for which [HasToken] is true may come without a signature.
 type Request struct {
 	Form      url.Values
 	Caller    *s3.Credential // nil only if [HasToken] is true for the action
@@ -174,8 +176,8 @@ func (c *call) getSessionToken() error {
 	return c.reply(struct{ Credentials credentials }{*keys})
 }
 
-// newSession makes the temporary keys that a request asks for. They last for usual if the request
-// names no duration, and never longer than longest.
+// newSession makes the temporary keys that a request asks for. The parameter "usual" is their
+// lifetime if the request names no duration, and "longest" is the limit of their lifetime.
 func (c *call) newSession(n account.NewSession, usual, longest time.Duration) (*credentials, error) {
 	var err error
 	n.Duration, err = c.duration(usual, longest)
