@@ -189,21 +189,30 @@ func (i *importer) fail(c *Count, what string, err error) error {
 
 const updateHint = "import-minio-users --update replaces it"
 
-// differs handles a group, user or service account that is different in ostor and in the export. It
-// returns whether the caller must change ostor.
+// reconcile handles a group, user or service account that is different in ostor and in the export.
 //
-// With the option Update, differs counts the item as changed, and returns true unless this is a dry
-// run. Without Update, ostor keeps the item as it is. So differs counts the item in c.Same, which
-// means "left unchanged", and adds a note to the report. The parameter "what" names the item in
-// that note, and field names the property that differs.
-func (i *importer) differs(c *Count, what, field string) bool {
+// With the option Update, it calls update unless this is a dry run, and counts the item as changed
+// unless that call fails. Without the option, it counts the item as unchanged, and adds a note to
+// the report. The parameter "what" names the item in that note, and field names the property that
+// differs.
+func (i *importer) reconcile(c *Count, what, field string, update func() error) error {
 	if i.Update {
-		c.Changed++
-		return !i.DryRun
+		return i.apply(&c.Changed, update)
 	}
 	c.Same++
 	i.note(what, "ostor has another "+field+" than MinIO. "+updateHint)
-	return false
+	return nil
+}
+
+// apply calls write unless this is a dry run, and increments count unless that call fails.
+func (i *importer) apply(count *int, write func() error) error {
+	if !i.DryRun {
+		if err := write(); err != nil {
+			return err
+		}
+	}
+	*count++
+	return nil
 }
 
 // putGroup creates a group, or finds the one that an earlier import has created. If somebody else's
@@ -245,22 +254,19 @@ func (i *importer) putGroup(ctx context.Context, g *wantedGroup) error {
 		// Take the name, and write the group if it is new or has to be updated.
 		i.taken[name] = true
 		i.placed = append(i.placed, name)
+		put := func() error {
+			_, _, err := admin.Call[account.Group](ctx, i.send, "PUT", path, etag, map[string]any{"policy": g.policy})
+			return err
+		}
 		switch {
 		case isNew:
-			c.New++
 			etag = `"0"` // makes the PUT fail if the group exists
-			if i.DryRun {
-				return nil
-			}
+			err = i.apply(&c.New, put)
 		case isEqual(found.Policy, g.policy):
 			c.Same++
-			return nil
-		// The policy differs. i.differs counts that, and returns true only if the group is to be
-		// changed: with Update, and not in a dry run.
-		case !i.differs(c, what, "policy"):
-			return nil
+		default:
+			err = i.reconcile(c, what, "policy", put)
 		}
-		_, _, err = admin.Call[account.Group](ctx, i.send, "PUT", path, etag, map[string]any{"policy": g.policy})
 		if err != nil {
 			i.placed[len(i.placed)-1] = "" // the group has failed after all
 			return i.fail(c, what, err)
@@ -555,11 +561,12 @@ func (i *importer) changeUser(ctx context.Context, m *wantedUser, u *admin.User)
 		c.Changed++
 	case isSame:
 		c.Same++
-	// i.differs counts the difference, and returns true if the user is to be changed: with Update,
-	// and not in a dry run.
-	case i.differs(c, m.what, "state, policy or group of this user"):
-		_, _, err = admin.Call[admin.User](ctx, i.send, "PATCH", "/users/"+u.ID, "",
-			admin.UserChange{Disabled: &m.disabled, Groups: &groups, Policy: orNull(m.policy)})
+	default:
+		err = i.reconcile(c, m.what, "state, policy or group of this user", func() error {
+			_, _, err := admin.Call[admin.User](ctx, i.send, "PATCH", "/users/"+u.ID, "",
+				admin.UserChange{Disabled: &m.disabled, Groups: &groups, Policy: orNull(m.policy)})
+			return err
+		})
 	}
 	return err
 }
@@ -622,12 +629,13 @@ func (i *importer) putAccount(ctx context.Context, a *wantedAccount, u *admin.Us
 			c.Changed++
 		case isSame:
 			c.Same++
-		// i.differs counts the difference, and returns true if the key set is to be changed: with
-		// Update, and not in a dry run.
-		case i.differs(c, a.what, "state or policy of this service account"):
-			path := "/users/" + u.ID + "/accounts/" + url.PathEscape(old.Name)
-			_, _, err = admin.Call[admin.Account](ctx, i.send, "PATCH", path, "",
-				admin.AccountChange{Disabled: &a.disabled, Policy: orNull(a.policy)})
+		default:
+			err = i.reconcile(c, a.what, "state or policy of this service account", func() error {
+				path := "/users/" + u.ID + "/accounts/" + url.PathEscape(old.Name)
+				_, _, err := admin.Call[admin.Account](ctx, i.send, "PATCH", path, "",
+					admin.AccountChange{Disabled: &a.disabled, Policy: orNull(a.policy)})
+				return err
+			})
 		}
 		return err
 	}
