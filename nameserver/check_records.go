@@ -123,18 +123,18 @@ func checkOverflow(r getter, b *cluster.Bucket) error {
 func (c *checker) seals() error {
 	// To bound the memory, at most this many buckets are compared with the queue at a time.
 	const most = 1 << 16
-	// The map "wiped" has the buckets that are still being wiped: they are sealed, but not empty
+	// The map "wiping" has the buckets that are still being wiped: they are sealed, but not empty
 	// yet. The value is the tag of one table in which a bucket has content.
-	wiped := map[cluster.BucketID]byte{}
-	// compare deletes from the map "wiped" each bucket that has an entry in the garbage queue. It
+	wiping := map[cluster.BucketID]byte{}
+	// compare deletes from the map "wiping" each bucket that has an entry in the garbage queue. It
 	// fails if any bucket remains in the map. Entries for whole buckets are queued under server 0.
 	compare := func() error {
-		if len(wiped) == 0 {
+		if len(wiping) == 0 {
 			return nil
 		}
 		err := c.scan(table.GarbagePrefix(0), func(_, v []byte) error {
 			if g, err := table.DecodeGarbage(v); err == nil && g.Kind == table.GarbageBucket {
-				delete(wiped, g.Bucket)
+				delete(wiping, g.Bucket)
 			}
 			return nil
 		})
@@ -143,7 +143,7 @@ func (c *checker) seals() error {
 		}
 		// Report any one of the remaining buckets. The numbers passed to violated are those of the
 		// invariants in the list in check.go.
-		for id, tag := range wiped {
+		for id, tag := range wiping {
 			return violated(8, "sealed bucket %s has entries in table %c and is not in the garbage queue", id, tag)
 		}
 		return nil
@@ -169,10 +169,10 @@ func (c *checker) seals() error {
 			}
 			// The bucket still has content, so the garbage queue must have an entry for wiping it.
 			if !empty {
-				wiped[id] = tag
+				wiping[id] = tag
 			}
 		}
-		if len(wiped) < most {
+		if len(wiping) < most {
 			return nil
 		}
 		return compare()

@@ -293,7 +293,8 @@ func configurationLimits() (limits []limit) {
 			beyond: "TooManyConfigurations", slow: true,
 			send: func(s *site, n int) (got answer) {
 				// Add configurations to those that exist, until there are n.
-				for i := len(s.pages("/big?"+kind.query, "NextContinuationToken", "<Id>")); i < n; i++ {
+				existingIDs := s.pages("/big?"+kind.query, "NextContinuationToken", "<Id>")
+				for i := len(existingIDs); i < n; i++ {
 					got = put(s, i)
 				}
 				return got

@@ -267,9 +267,8 @@ func (b *Backup) limit(keepSince time.Time) (time.Time, error) {
 	if !keepSince.IsZero() || b.DefaultKeep == 0 {
 		return keepSince, nil
 	}
-	// DefaultKeep applies only to a repository that a scheduled backup has created. The method
-	// hasBegun looks for the store's record of such a creation.
-	if createdBySchedule, err := b.hasBegun(); err != nil || !createdBySchedule {
+	// DefaultKeep applies only to a repository that a scheduled backup has created.
+	if createdBySchedule, err := b.isCreatedBySchedule(); err != nil || !createdBySchedule {
 		return time.Time{}, err
 	}
 	return time.Now().Add(-b.DefaultKeep), nil

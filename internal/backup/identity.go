@@ -61,10 +61,10 @@ const (
 	begunAtPrefix = "scheduled."
 )
 
-// hasBegun reports whether scheduled backups have created the repository. If the files of several
-// repositories were merged into it, that must hold for each of them. A repository that somebody has
-// created by hand may have years of snapshots.
-func (b *Backup) hasBegun() (bool, error) {
+// isCreatedBySchedule reports whether scheduled backups have created the repository. If the files
+// of several repositories were merged into it, that must hold for each of them. A repository that
+// somebody has created by hand may have years of snapshots.
+func (b *Backup) isCreatedBySchedule() (bool, error) {
 	begun, err := records(b.Env.FS, begunPrefix)
 	if err != nil {
 		return false, err

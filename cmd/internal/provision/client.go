@@ -42,9 +42,9 @@ type Client struct {
 	Warn func(error)
 
 	secret string // the password, once it is known
-	// If stranger is true, the client logs in with the password and not with this host's
+	// If passwordOnly is true, the client logs in with the password and not with this host's
 	// certificate, which may be from a former cluster.
-	stranger bool
+	passwordOnly bool
 }
 
 // Change makes a change, and publishes it on the mounts of this host.
@@ -76,10 +76,9 @@ func (c *Client) connect(ctx context.Context) (*cfgd.Client, error) {
 	if c.Store != "" {
 		return ConnectByStore(c.Store)
 	}
-	// newClient sets up the login with the password. The flag c.stranger means that the client must
-	// use only the password, so the client gets no certificate in that case.
+	// newClient sets up the login with the password. The certificate is added afterwards.
 	client, err := c.newClient(ctx)
-	if err != nil || c.stranger {
+	if err != nil || c.passwordOnly {
 		return client, err
 	}
 	// If this host has a replica of the configuration service, use the replica's certificate.

@@ -35,7 +35,7 @@ func (c *Client) AddHost(ctx context.Context, local daemon.Config, n NewHost) (h
 		return h, err
 	}
 	// Do not use a certificate that this host may still have from a former cluster.
-	c.stranger = true
+	c.passwordOnly = true
 	client, err := c.connect(ctx)
 	if err != nil {
 		return h, err

@@ -56,7 +56,7 @@ func (c *Client) Join(ctx context.Context, self configuration.Replica) (*configu
 		return nil, err
 	}
 	// Log in with the password, and not with this host's certificate.
-	c.stranger = true
+	c.passwordOnly = true
 	client, err := c.connect(ctx)
 	if err != nil {
 		return nil, err

@@ -34,7 +34,7 @@ func (c *Client) InitStorage(ctx context.Context, mount, directory, name string)
 func (c *Client) AddStorage(ctx context.Context, path, name string) (
 	uri string, adopted []cluster.ServiceID, err error) {
 	// Log in with the password, and not with this host's certificate.
-	c.stranger = true
+	c.passwordOnly = true
 	s, err := c.State(ctx)
 	if err != nil {
 		return "", nil, err

@@ -644,7 +644,8 @@ func (q *Queue) find(s *Sender) *share {
 	return part
 }
 
-// sweep forgets the parts and tenants that have no requests.
+// sweep forgets the tenants that have no requests. It does the same for the parts into which the
+// requests of each tenant are divided, such as one for each bucket.
 func (q *Queue) sweep() {
 	used := map[*share]bool{}
 	for key, part := range q.parts {
