@@ -149,8 +149,9 @@ func websites(c client) checkAfterUpgrade {
 	const public = "X-Amz-Acl: public-read"
 	c.createBucket(public).put("?website",
 		"<WebsiteConfiguration><IndexDocument><Suffix>index</Suffix></IndexDocument>"+
-			"<ErrorDocument><Key>error</Key></ErrorDocument><RoutingRules><RoutingRule><Condition><KeyPrefixEquals>old/"+
-			"</KeyPrefixEquals></Condition><Redirect><ReplaceKeyPrefixWith>new/</ReplaceKeyPrefixWith></Redirect>"+
+			"<ErrorDocument><Key>error</Key></ErrorDocument><RoutingRules><RoutingRule>"+
+			"<Condition><KeyPrefixEquals>old/</KeyPrefixEquals></Condition>"+
+			"<Redirect><ReplaceKeyPrefixWith>new/</ReplaceKeyPrefixWith></Redirect>"+
 			"</RoutingRule></RoutingRules></WebsiteConfiguration>")
 	c.put("index", "welcome", public)
 	c.put("error", "sorry", public)

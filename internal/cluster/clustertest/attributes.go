@@ -1,11 +1,12 @@
 package clustertest
 
 import (
-	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"testing"
+
+	"ostor/internal/text/parse"
 )
 
 var attributeInSource = regexp.MustCompile(`(?m)^\t(Attr\w+) +uint16 = (\d+)\b`)
@@ -15,7 +16,7 @@ var attributeInSource = regexp.MustCompile(`(?m)^\t(Attr\w+) +uint16 = (\d+)\b`)
 func Attributes(t *testing.T, root string) map[string]uint16 {
 	t.Helper()
 	file := filepath.Join(root, "internal/cluster/object.go")
-	source, err := os.ReadFile(file)
+	source, err := parse.ReadFile(file, parse.StateLimit)
 	if err != nil {
 		t.Fatal(err)
 	}
