@@ -247,7 +247,7 @@ type poller struct {
 	fs       fsbackend.FS
 	changes  *discovery.Changes
 	polls    int
-	listed   bool                                    // the poller's list of services (the fields ids and volumeOf) is up to date
+	listed   bool                                    // ids and volumeOf are up to date
 	plan     *configuration.State                    // the cluster's configuration; nil if it has none
 	ids      []cluster.ServiceID                     // the services of all volumes, ascending
 	volumeOf map[cluster.ServiceID]cluster.ServiceID // the volume of each service, which never changes
