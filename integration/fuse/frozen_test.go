@@ -130,9 +130,11 @@ func TestFrozenNameServer(t *testing.T) {
 // writes must go on at the other object server.
 func frozenObjectServer(t testing.TB) waits {
 	s := newProcesses(t)
+	// Both servers must get objects. All uploads of up to 1 MiB in one second go to the same
+	// server, so the last uploads are larger. Those go to the servers in turn.
 	const keys = 16
 	for i := range keys {
-		if _, ok := s.timedPut(fmt.Sprint("before/", i), 100+i*20_000); !ok {
+		if _, ok := s.timedPut(fmt.Sprint("before/", i), 100+i*100_000); !ok {
 			t.Fatal("all is well, and a write failed")
 		}
 	}
