@@ -48,6 +48,14 @@ type change struct {
 	number uint64            // the new generation of a service, or the new epoch of anything else
 }
 
+// announceVolume adds an entry for a volume to the list of changes, after a change that has not
+// given the volume a new epoch.
+func announceVolume(fsys fsbackend.FS, volume cluster.ServiceID) {
+	// An entry needs an epoch, but the readers of the list ignore the epochs of volumes.
+	const anyEpoch = 1
+	announce(fsys, change{volume, anyEpoch})
+}
+
 // announce adds a change to the list of changes, and removes the oldest entries. Call it when the
 // change is durable. Errors are ignored, because the list is a hint.
 //

@@ -29,11 +29,8 @@ func MarkRemoved(fsys fsbackend.FS, id cluster.ServiceID) error {
 	if err := ensureEmptyFile(fsys, VolumeDir(id)+"/"+removedName); err != nil {
 		return fmt.Errorf("discovery: remove volume %s: %w", id, withKind(err))
 	}
-	// Add an entry for the volume to the list of changes (changesDir), so that other processes soon
-	// notice that the volume was removed. An entry needs an epoch, but the readers of the list
-	// ignore the epochs of volumes.
-	const anyEpoch = 1
-	announce(fsys, change{id, anyEpoch})
+	// Let other processes soon notice that the volume was removed.
+	announceVolume(fsys, id)
 	return nil
 }
 
@@ -67,11 +64,8 @@ func MarkLeft(fsys fsbackend.FS, volume, id cluster.ServiceID) error {
 	if err != nil {
 		return fmt.Errorf("discovery: record that service %s was removed: %w", id, err)
 	}
-	// Add an entry for the volume to the list of changes (changesDir), so that other processes soon
-	// notice that the service was removed. An entry needs an epoch, but the readers of the list
-	// ignore the epochs of volumes.
-	const anyEpoch = 1
-	announce(fsys, change{volume, anyEpoch})
+	// Let other processes soon notice that the service was removed.
+	announceVolume(fsys, volume)
 	return nil
 }
 

@@ -170,11 +170,8 @@ func RestoreService(fsys fsbackend.FS, id cluster.ServiceID) error {
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("discovery: restore service %s: %w", id, err)
 	}
-	// Add an entry for the volume to the list of changes (changesDir), so that the agents list the
-	// services again. An entry needs an epoch, but the readers of the list ignore the epochs of
-	// volumes.
-	const anyEpoch = 1
-	announce(fsys, change{v, anyEpoch})
+	// Make the agents list the services again.
+	announceVolume(fsys, v)
 	return nil
 }
 

@@ -82,8 +82,6 @@ func (s *Server) enqueueBucket(tx *store.Tx, id cluster.BucketID) error {
 	if !empty {
 		g.Due += s.delayMs()
 	}
-	// A garbage entry that stands for many links has this value in place of an object server's id.
-	const manyLinks = 0
 	s.enqueue(tx, manyLinks, g)
 	return nil
 }

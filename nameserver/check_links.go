@@ -20,7 +20,7 @@ func (c *checker) queue() error {
 		// entry for a single link must be queued under the object server of that link. Otherwise
 		// invariant 10 of the list in check.go is violated.
 		forManyLinks := g.Kind != table.GarbageLink
-		if !ok || err != nil || forManyLinks != (server == 0) {
+		if !ok || err != nil || forManyLinks != (server == manyLinks) {
 			return violated(10, "garbage entry %x", k)
 		}
 		switch g.Kind {

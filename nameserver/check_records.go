@@ -127,12 +127,12 @@ func (c *checker) seals() error {
 	// yet. The value is the tag of one table in which a bucket has content.
 	wiping := map[cluster.BucketID]byte{}
 	// compare deletes from the map "wiping" each bucket that has an entry in the garbage queue. It
-	// fails if any bucket remains in the map. Entries for whole buckets are queued under server 0.
+	// fails if any bucket remains in the map. Entries for whole buckets are queued under manyLinks.
 	compare := func() error {
 		if len(wiping) == 0 {
 			return nil
 		}
-		err := c.scan(table.GarbagePrefix(0), func(_, v []byte) error {
+		err := c.scan(table.GarbagePrefix(manyLinks), func(_, v []byte) error {
 			if g, err := table.DecodeGarbage(v); err == nil && g.Kind == table.GarbageBucket {
 				delete(wiping, g.Bucket)
 			}

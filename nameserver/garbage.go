@@ -14,8 +14,11 @@ import (
 	"ostor/nameserver/internal/table"
 )
 
-// enqueue adds an entry to the garbage queue of an object server. Entries that stand for many links
-// go to server 0.
+// manyLinks takes the place of an object server's id for the garbage entries that stand for many
+// links, such as those of a whole bucket or of a part table.
+const manyLinks cluster.ServiceID = 0
+
+// enqueue adds an entry to the garbage queue of an object server, or to that of manyLinks.
 func (s *Server) enqueue(tx *store.Tx, server cluster.ServiceID, g table.Garbage) {
 	// An object must be in the link index until it is deleted. It is not there yet if it only had a
 	// guard, and it may be missing while the index is being built.

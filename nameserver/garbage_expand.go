@@ -27,9 +27,6 @@ func (s *Server) expandDue(ctx context.Context, manual bool) (n int, err error) 
 	for {
 		var due []queueEntry
 		err := s.view(func(snap *store.Snapshot) (err error) {
-			// A garbage entry that stands for many links has this value in place of an object
-			// server's id.
-			const manyLinks = 0
 			due, err = s.dueEntries(snap, manyLinks, expandPage, manual)
 			return err
 		})

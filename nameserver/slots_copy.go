@@ -159,8 +159,8 @@ func (c *slotCopier) removesBucket() (yes bool, err error) {
 
 // removesBucket reports whether the garbage queue has a deleted bucket that uses one of slots.
 func removesBucket(r reader, placement discovery.KeyPlacement, slots *cluster.SlotSet) (yes bool, err error) {
-	// Entries for whole buckets are queued under server 0.
-	err = scan(r, table.GarbagePrefix(0), func(_, v []byte) error {
+	// Entries for whole buckets are queued under manyLinks.
+	err = scan(r, table.GarbagePrefix(manyLinks), func(_, v []byte) error {
 		if g, err := table.DecodeGarbage(v); err == nil && g.Kind == table.GarbageBucket {
 			all := placement.SlotsOf(g.Bucket)
 			yes = yes || all.Overlaps(slots)

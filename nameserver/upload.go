@@ -368,8 +368,6 @@ func (s *Server) endUpload(tx *store.Tx, usage *usageEditor, id cluster.UploadID
 	// Subtract one upload, and the bytes of its parts.
 	usage.upload(id, class, -1, -size)
 	tx.Delete(table.UploadKey(usage.bucket, usage.key, id))
-	// A garbage entry that stands for many links has this value in place of an object server's id.
-	const manyLinks = 0
 	s.enqueue(tx, manyLinks, table.Garbage{Kind: table.GarbageUpload, Source: table.FromPart,
 		Due: s.now() + s.delayMs(), Bucket: usage.bucket, ID: id, Key: usage.key})
 	return nil

@@ -295,9 +295,6 @@ func (k *keyEditor) discard(e table.RawEntry) {
 	if e.HasParts() {
 		g.Kind = table.GarbageTable
 		g.ID = e.Table()
-		// A garbage entry that stands for many links has this value in place of an object server's
-		// id.
-		const manyLinks = 0
 		k.s.enqueue(k.tx, manyLinks, g)
 		return
 	}

@@ -62,9 +62,7 @@ func CheckNumber(account entity.ID, text string) error {
 func (s *Service) Principals(ctx context.Context, p, replaced *policy.Policy) (map[string]string, error) {
 	ids := map[string]string{}
 	for _, text := range p.NamedPrincipals() {
-		// Without a default account, the ARN must name its account by id.
-		const noAccount = 0
-		arn, _ := entity.ParseARN(text, noAccount)
+		arn, _ := entity.ParseARN(text, entity.NoAccount)
 		// e is the user or role with this name, and "store" is its account. Each is nil if it does
 		// not exist.
 		switch store, e, err := s.locate(ctx, arn); {
@@ -100,9 +98,7 @@ func (s *Service) Shown(ctx context.Context, p *policy.Policy, doc []byte) ([]by
 		}
 		// Find out what the text names at present. The variable "store" is the ARN's account, and
 		// namesake is the user or role that has the ARN's name. Each is nil if it does not exist.
-		// Without a default account, the ARN must name its account by id.
-		const noAccount = 0
-		arn, _ := entity.ParseARN(text, noAccount)
+		arn, _ := entity.ParseARN(text, entity.NoAccount)
 		store, namesake, err := s.locate(ctx, arn)
 		if err != nil {
 			return "", err

@@ -14,7 +14,6 @@ import (
 
 // log inspects a segment of a redo log.
 func (in *inspector) log(f *file) error {
-	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	// Check the segment's header. A header of zeros marks a segment that is not in use.
 	b, err := readStart(f.abs, redolog.HeaderBytes)
 	if err != nil {
@@ -26,14 +25,14 @@ func (in *inspector) log(f *file) error {
 		return nil
 	}
 	if zero(b[:redolog.SegmentHeaderBytes]) {
-		in.line(f.abs, offset, "segment", field{"state", "not in use"})
+		in.line(f.abs, noOffset, "segment", field{"state", "not in use"})
 		return nil
 	}
 	h, err := redolog.DecodeSegmentHeader(b)
 	if err != nil {
 		// This is damage. No crash leaves half a header, because a sector is written whole or not
 		// at all.
-		in.refused(f.abs, offset, "segment header", "a valid header", err)
+		in.refused(f.abs, noOffset, "segment header", "a valid header", err)
 		return nil
 	}
 	if !zero(b[redolog.SegmentHeaderBytes:]) {
@@ -47,7 +46,7 @@ func (in *inspector) log(f *file) error {
 	}
 	const crcOffset = 12
 	in.Items++
-	in.line(f.abs, offset, "segment", field{"home", h.Home}, field{"number", h.Number}, field{"sequence", h.Sequence},
+	in.line(f.abs, noOffset, "segment", field{"home", h.Home}, field{"number", h.Number}, field{"sequence", h.Sequence},
 		field{"bytes", h.SizeBytes}, field{"generation", h.Generation},
 		field{"first_lsn", h.First}, crcField(binary.LittleEndian.Uint32(b[crcOffset:])))
 

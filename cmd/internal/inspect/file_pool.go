@@ -14,7 +14,6 @@ import (
 // pool inspects a pool file. Inside a service's directory, only the blocks that objects use must be
 // valid. For a file on its own, nothing shows which blocks these are.
 func (in *inspector) pool(f *file) error {
-	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	b, err := readStart(f.abs, pools.SystemBytes)
 	if err != nil {
 		return err
@@ -39,13 +38,13 @@ func (in *inspector) pool(f *file) error {
 	}
 	switch {
 	case err != nil:
-		in.refused(f.abs, offset, "system block", "the system block of a pool file", err)
+		in.refused(f.abs, noOffset, "system block", "the system block of a pool file", err)
 		return nil
 	case f.svc == nil: // There is no service to compare with.
 	// The system block says to which service the file belongs, and which name the file should have
 	// there. Both must match where the file was found.
 	case sys.Service != f.svc.id || sys.File.Name(f.dir) != name:
-		in.damage(f.abs, offset, "system block", fmt.Sprintf("service %s, %s", f.svc.id, name),
+		in.damage(f.abs, noOffset, "system block", fmt.Sprintf("service %s, %s", f.svc.id, name),
 			fmt.Sprintf("service %s, %s", sys.Service, sys.File.Name(f.dir)))
 		return nil
 	}
@@ -55,7 +54,7 @@ func (in *inspector) pool(f *file) error {
 	}
 	in.Items++
 	// The last four bytes of the system block are its checksum.
-	in.line(f.abs, offset, "pool", field{"service", sys.Service.String()}, field{"file", sys.File.String()},
+	in.line(f.abs, noOffset, "pool", field{"service", sys.Service.String()}, field{"file", sys.File.String()},
 		field{"block_bytes", sys.File.Pool.BlockBytes()}, field{"blocks", sys.Geometry.Blocks()},
 		field{"blocks_per_region", sys.Geometry.BlocksPerRegion}, field{"regions", sys.Geometry.Regions},
 		field{"created_ms", sys.CreatedMs}, crcField(binary.LittleEndian.Uint32(b[pools.SystemBytes-4:])))
@@ -122,11 +121,11 @@ func (in *inspector) pool(f *file) error {
 		}
 	}
 	if blank > 0 {
-		in.note(f.abs, offset, fmt.Sprintf("%s without any payload, as after a deletion: only a check of the whole "+
+		in.note(f.abs, noOffset, fmt.Sprintf("%s without any payload, as after a deletion: only a check of the whole "+
 			"service shows whether an object needs them", parse.FormatCount(blank, "block")))
 	}
 	if free > 0 {
-		in.note(f.abs, offset, fmt.Sprintf("%s without an object and without a valid payload: this is no damage",
+		in.note(f.abs, noOffset, fmt.Sprintf("%s without an object and without a valid payload: this is no damage",
 			parse.FormatCount(free, "block")))
 	}
 	return nil

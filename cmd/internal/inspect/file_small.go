@@ -21,7 +21,6 @@ import (
 
 // manifest inspects the manifest of a generation.
 func (in *inspector) manifest(f *file) error {
-	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	b, err := readSmall(f.abs)
 	if err != nil {
 		return err
@@ -33,18 +32,18 @@ func (in *inspector) manifest(f *file) error {
 	if err != nil {
 		// An invalid manifest is harmless if its writer died before the generation began to serve.
 		if f.svc != nil && !fault.IsNewer(err) && !served(filepath.Dir(f.abs)) {
-			in.note(f.abs, offset, "torn: its generation made no other file, so it does not count: "+err.Error())
+			in.note(f.abs, noOffset, "torn: its generation made no other file, so it does not count: "+err.Error())
 			return nil
 		}
-		in.refused(f.abs, offset, "manifest", "a valid one", err)
+		in.refused(f.abs, noOffset, "manifest", "a valid one", err)
 		return nil
 	}
 	in.Items++
-	in.line(f.abs, offset, "manifest", field{"generation", m.Generation}, field{"home", m.Home},
+	in.line(f.abs, noOffset, "manifest", field{"generation", m.Generation}, field{"home", m.Home},
 		field{"first_lsn", m.First}, field{"base", rootText(m.Base)}, field{"sealed", len(m.Sealed)})
 	for i := range m.Sealed {
 		s := &m.Sealed[i]
-		in.line(f.abs, offset, "sealed", field{"segment", fsbackend.GenerationName(s.Header.Home) + "/" +
+		in.line(f.abs, noOffset, "sealed", field{"segment", fsbackend.GenerationName(s.Header.Home) + "/" +
 			redolog.SegmentName(s.Number)}, field{"sequence", s.Header.Sequence},
 			field{"generation", s.Header.Generation}, field{"first_lsn", s.Header.First}, field{"last_lsn", s.Last},
 			field{"bytes", s.End}, crcField(s.CRC))
@@ -136,32 +135,31 @@ func zero(b []byte) bool {
 // claim inspects a claim or a release. generation and kind come from the file's name, and are 0 and
 // "" if the name does not show them.
 func (in *inspector) claim(f *file, generation uint64, kind string) error {
-	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	b, err := readSmall(f.abs)
 	if err != nil {
 		return err
 	}
 	if len(b) == 0 {
-		in.note(f.abs, offset, "empty: being written, or its writer died: the generation is taken all the same")
+		in.note(f.abs, noOffset, "empty: being written, or its writer died: the generation is taken all the same")
 		return nil
 	}
 	n, err := lease.Describe(b)
 	fitsName := n.Generation == generation && n.Kind == kind
 	switch {
 	case err != nil:
-		in.refused(f.abs, offset, "lease record", "a claim or release", err)
+		in.refused(f.abs, noOffset, "lease record", "a claim or release", err)
 		return nil
 	case generation > 0 && !fitsName:
-		in.damage(f.abs, offset, "lease record", fmt.Sprintf("%s of generation %d", kind, generation),
+		in.damage(f.abs, noOffset, "lease record", fmt.Sprintf("%s of generation %d", kind, generation),
 			fmt.Sprintf("%s of generation %d", n.Kind, n.Generation))
 		return nil
 	case f.svc != nil && n.Service != uint64(f.svc.id):
-		in.damage(f.abs, offset, "lease record", "service "+f.svc.id.String(),
+		in.damage(f.abs, noOffset, "lease record", "service "+f.svc.id.String(),
 			"service "+cluster.ServiceID(n.Service).String())
 		return nil
 	}
 	in.Items++
-	in.line(f.abs, offset, n.Kind, field{"service", cluster.ServiceID(n.Service).String()},
+	in.line(f.abs, noOffset, n.Kind, field{"service", cluster.ServiceID(n.Service).String()},
 		field{"generation", n.Generation}, field{"host", cluster.HostID(n.Host).String()}, field{"boot", n.Boot},
 		field{"nonce", n.Nonce}, field{"n", n.N.String()}, field{"wall", n.Wall.Format(time.RFC3339)},
 		field{"info", n.Info})
@@ -171,46 +169,44 @@ func (in *inspector) claim(f *file, generation uint64, kind string) error {
 // owner inspects the owner record of a generation, which names the host and the addresses of the
 // service.
 func (in *inspector) owner(f *file) error {
-	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	b, err := readSmall(f.abs)
 	if err != nil {
 		return err
 	}
 	if len(b) == 0 {
-		in.note(f.abs, offset, "empty: being written, or its writer died")
+		in.note(f.abs, noOffset, "empty: being written, or its writer died")
 		return nil
 	}
 	o, err := discovery.DecodeOwner(b)
 	switch {
 	case err != nil:
-		in.refused(f.abs, offset, "owner record", "a valid record", err)
+		in.refused(f.abs, noOffset, "owner record", "a valid record", err)
 		return nil
 	case f.svc == nil: // There is no service to compare with.
 	case o.Service != f.svc.id || uint64(o.Generation) != f.generation:
-		in.damage(f.abs, offset, "owner record", fmt.Sprintf("service %s generation %d", f.svc.id, f.generation),
+		in.damage(f.abs, noOffset, "owner record", fmt.Sprintf("service %s generation %d", f.svc.id, f.generation),
 			fmt.Sprintf("service %s generation %s", o.Service, o.Generation))
 		return nil
 	}
 	in.Items++
-	in.line(f.abs, offset, "owner", field{"service", o.Service.String()}, field{"host", o.Host.String()},
+	in.line(f.abs, noOffset, "owner", field{"service", o.Service.String()}, field{"host", o.Host.String()},
 		field{"generation", uint64(o.Generation)}, field{"addresses", o.Addresses})
 	return nil
 }
 
 // volume inspects a volume descriptor.
 func (in *inspector) volume(f *file) error {
-	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	b, err := readSmall(f.abs)
 	if err != nil {
 		return err
 	}
 	if len(b) == 0 && hasOtherEpoch(f) {
-		in.note(f.abs, offset, "empty: being written, or its writer died: another epoch counts")
+		in.note(f.abs, noOffset, "empty: being written, or its writer died: another epoch counts")
 		return nil
 	}
 	v, err := discovery.DecodeVolume(b)
 	if err != nil {
-		in.refused(f.abs, offset, "volume descriptor", "a valid one", err)
+		in.refused(f.abs, noOffset, "volume descriptor", "a valid one", err)
 		return nil
 	}
 	// Inside a store, the path volumes/ID/EPOCH must agree with the content.
@@ -218,12 +214,12 @@ func (in *inspector) volume(f *file) error {
 	isInStore := filepath.Base(filepath.Dir(up)) == "volumes"
 	fitsPath := v.ID.String() == filepath.Base(up) && fsbackend.GenerationName(uint64(v.Epoch)) == f.name
 	if isInStore && !fitsPath {
-		in.damage(f.abs, offset, "volume descriptor", fmt.Sprintf("volume %s epoch %s", filepath.Base(up), f.name),
+		in.damage(f.abs, noOffset, "volume descriptor", fmt.Sprintf("volume %s epoch %s", filepath.Base(up), f.name),
 			fmt.Sprintf("volume %s epoch %d", v.ID, v.Epoch))
 		return nil
 	}
 	in.Items++
-	in.line(f.abs, offset, "volume", field{"id", v.ID.String()}, field{"epoch", uint64(v.Epoch)},
+	in.line(f.abs, noOffset, "volume", field{"id", v.ID.String()}, field{"epoch", uint64(v.Epoch)},
 		field{"created", v.Created.Format(time.RFC3339)}, field{"names", len(v.Names)},
 		field{"slots", len(v.Slots)}, field{"classes", len(v.Classes)})
 	// share counts the slots of each name server.
@@ -232,11 +228,11 @@ func (in *inspector) volume(f *file) error {
 		share[s]++
 	}
 	for i, id := range v.Names {
-		in.line(f.abs, offset, "name-server", field{"id", id.String()}, field{"slots", share[i]})
+		in.line(f.abs, noOffset, "name-server", field{"id", id.String()}, field{"slots", share[i]})
 	}
 	for _, c := range v.Classes {
 		for _, id := range c.Servers {
-			in.line(f.abs, offset, "object-server", field{"id", id.String()}, field{"class", c.Class})
+			in.line(f.abs, noOffset, "object-server", field{"id", id.String()}, field{"class", c.Class})
 		}
 	}
 	return nil
@@ -254,19 +250,17 @@ func hasOtherEpoch(f *file) bool {
 
 // tally inspects the result of a search for orphans.
 func (in *inspector) tally(f *file) error {
-	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	t, isValid, err := decodeSmall(in, f, discovery.DecodeTally, "count of orphans", "a valid one")
 	if !isValid {
 		return err
 	}
-	in.line(f.abs, offset, "orphans", field{"service", t.Server.String()}, field{"wall", t.Wall.Format(time.RFC3339)},
+	in.line(f.abs, noOffset, "orphans", field{"service", t.Server.String()}, field{"wall", t.Wall.Format(time.RFC3339)},
 		field{"examined", t.Examined}, field{"unknown", t.Unknown})
 	return nil
 }
 
 // id inspects a file that contains one id.
 func (in *inspector) id(f *file) error {
-	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	const enoughBytes = 64
 	b, err := readStart(f.abs, enoughBytes)
 	if err != nil {
@@ -276,50 +270,47 @@ func (in *inspector) id(f *file) error {
 	id, err := cluster.ParseID(text)
 	const idLineBytes = 17 // 16 hex digits and a line feed
 	if whole := err == nil && len(b) == idLineBytes; !whole {
-		in.damage(f.abs, offset, f.name+" file", "16 hex digits and a line feed", fmt.Sprintf("%q", b))
+		in.damage(f.abs, noOffset, f.name+" file", "16 hex digits and a line feed", fmt.Sprintf("%q", b))
 		return nil
 	}
 	in.Items++
-	in.line(f.abs, offset, f.name, field{"id", cluster.ServiceID(id).String()})
+	in.line(f.abs, noOffset, f.name, field{"id", cluster.ServiceID(id).String()})
 	return nil
 }
 
 // attributes inspects the record of the file system attributes of a service's directory.
 func (in *inspector) attributes(f *file) error {
-	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	b, err := readSmall(f.abs)
 	if err != nil {
 		return err
 	}
 	a, err := attributes.Parse(strings.TrimSuffix(string(b), "\n"))
 	if err != nil {
-		in.refused(f.abs, offset, "attributes", "valid ones", err)
+		in.refused(f.abs, noOffset, "attributes", "valid ones", err)
 		return nil
 	}
 	in.Items++
-	in.line(f.abs, offset, "attributes", field{"text", a.String()})
+	in.line(f.abs, noOffset, "attributes", field{"text", a.String()})
 	return nil
 }
 
 // fileIdentity inspects the file that identifies the files of a service, so that a copy is noticed.
 func (in *inspector) fileIdentity(f *file) error {
-	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	o, isValid, err := decodeSmall(in, f, discovery.DecodeFileIdentity, "origin file", "a valid one")
 	if !isValid {
 		return err
 	}
-	in.line(f.abs, offset, f.name, field{"inode", o.Inode}, field{"changed", o.Changed}, field{"suspect", o.Suspect})
+	in.line(f.abs, noOffset, f.name, field{"inode", o.Inode}, field{"changed", o.Changed}, field{"suspect", o.Suspect})
 	return nil
 }
 
 // reserve prints the size of a reserve. Its content has no meaning.
 func (in *inspector) reserve(f *file) error {
-	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	st, err := os.Stat(f.abs)
 	if err != nil {
 		return err
 	}
-	in.line(f.abs, offset, "reserve", field{"bytes", st.Size()})
+	in.line(f.abs, noOffset, "reserve", field{"bytes", st.Size()})
 	return nil
 }
 
@@ -328,14 +319,13 @@ func (in *inspector) reserve(f *file) error {
 // want says what was expected.
 func decodeSmall[T any](in *inspector, f *file, decode func([]byte) (T, error), what, want string) (
 	item T, isValid bool, err error) {
-	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	b, err := readSmall(f.abs)
 	if err != nil {
 		return item, false, err
 	}
 	item, err = decode(b)
 	if err != nil {
-		in.refused(f.abs, offset, what, want, err)
+		in.refused(f.abs, noOffset, what, want, err)
 		return item, false, nil
 	}
 	in.Items++

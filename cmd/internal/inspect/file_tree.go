@@ -16,7 +16,6 @@ func genDir(f *file) string { return fsbackend.GenerationDir(f.dir, f.generation
 // tree inspects a tree file. Inside a service's directory, only the pages that the newest root
 // reaches must be valid. For a file on its own, nothing shows which pages these are.
 func (in *inspector) tree(f *file) error {
-	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	generation := f.generation
 	number := uint32(f.number)
 	var reached pageSet
@@ -25,7 +24,7 @@ func (in *inspector) tree(f *file) error {
 	if f.svc == nil {
 		id, err := firstPage(f.abs)
 		if err != nil || id == 0 {
-			in.damage(f.abs, offset, "tree file", "a page with its address", "none")
+			in.damage(f.abs, noOffset, "tree file", "a page with its address", "none")
 			return err
 		}
 		generation = id.Generation()
@@ -57,7 +56,7 @@ func (in *inspector) tree(f *file) error {
 			return in.page(f, p, entries)
 		})
 	if unused > 0 {
-		in.note(f.abs, offset, fmt.Sprintf("%s that the root does not reach: torn or damaged, but not needed",
+		in.note(f.abs, noOffset, fmt.Sprintf("%s that the root does not reach: torn or damaged, but not needed",
 			parse.FormatCount(unused, "invalid page")))
 	}
 	return err

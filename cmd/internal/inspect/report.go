@@ -13,6 +13,9 @@ import (
 	"ostor/internal/text/escape"
 )
 
+// noOffset is printed as the offset of an item that has no exact position in its file.
+const noOffset = 0
+
 // report writes the lines of an inspection, as text or JSON, and counts the findings.
 type report struct {
 	Summary

@@ -46,7 +46,6 @@ func (s *service) note(g uint64, kind string) string {
 
 // begin prints a line about a whole service, and reads its files for a check.
 func (in *inspector) begin(s *service) {
-	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	// Free the memory of the other services, whose files have been checked by now.
 	for _, other := range in.services {
 		if other != s {
@@ -63,13 +62,13 @@ func (in *inspector) begin(s *service) {
 		}
 	}
 	if newest > 0 && !s.released(newest) {
-		in.print("note", s.abs, offset, []field{{"text",
+		in.print("note", s.abs, noOffset, []field{{"text",
 			fmt.Sprintf("generation %d has no release: its owner was killed, or still runs. If it runs, damage can "+
 				"be a file that is being written", newest)}})
 		in.Notes++
 	}
 	if !in.opts.Check {
-		in.line(s.abs, offset, "service", field{"id", s.id.String()}, field{"type", s.id.Type().String()},
+		in.line(s.abs, noOffset, "service", field{"id", s.id.String()}, field{"type", s.id.Type().String()},
 			field{"generation", newest})
 		return
 	}
@@ -79,7 +78,7 @@ func (in *inspector) begin(s *service) {
 	// Read the log and the tree, and print their state. s.overlay has the changes in the log that
 	// the tree lacks.
 	if f := in.load(s); f != nil && f.Manifest != nil {
-		in.print("service", s.abs, offset, []field{{"id", s.id.String()}, {"type", s.id.Type().String()},
+		in.print("service", s.abs, noOffset, []field{{"id", s.id.String()}, {"type", s.id.Type().String()},
 			{"generation", newest}, {"home", f.Manifest.Home}, {"root_lsn", f.Root.LSN},
 			{"last_lsn", f.Last}, {"entries_in_tree", f.Root.Entries}, {"changes_above", len(s.overlay)},
 			{"pages", f.Root.Pages}})
@@ -155,13 +154,12 @@ func (in *inspector) load(s *service) *store.Inspected {
 // owners checks that each generation with an owner file also has a manifest. A service makes its
 // manifest durable before it writes that file.
 func (in *inspector) owners(s *service) {
-	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	// Glob fails only for a malformed pattern.
 	gens, _ := filepath.Glob(filepath.Join(s.abs, fsbackend.GenDir, "*", fsbackend.OwnerName))
 	for _, name := range gens {
 		manifest := filepath.Join(filepath.Dir(name), fsbackend.ManifestName)
 		if _, err := os.Stat(manifest); errors.Is(err, fs.ErrNotExist) {
-			in.damage(manifest, offset, "manifest", "a file: its generation has answered", "none")
+			in.damage(manifest, noOffset, "manifest", "a file: its generation has answered", "none")
 		}
 	}
 }
@@ -289,14 +287,13 @@ func (s *service) take(r objserver.Record) error {
 // regionRecords checks that the records of the regions mark exactly those blocks as used that
 // objects have.
 func (in *inspector) regionRecords(s *service, damage func(error)) {
-	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	used := make(map[pools.RegionID]int)
 	for id, blocks := range s.blocks {
 		name := id.Name(s.dir)
 		abs := filepath.Join(filepath.Dir(s.abs), name)
 		b, err := readStart(abs, pools.SystemBytes)
 		if err != nil {
-			in.refused(abs, offset, "pool file", "a file with blocks in use", err)
+			in.refused(abs, noOffset, "pool file", "a file with blocks in use", err)
 			continue
 		}
 		sys, err := pools.DecodeSystem(b)
@@ -320,7 +317,7 @@ func (in *inspector) regionRecords(s *service, damage func(error)) {
 		for n := range sys.Geometry.Regions {
 			region := pools.RegionID{FileID: id, Region: n}
 			if r, ok := s.regions[region]; ok && used[region] != r.Used() {
-				in.damage(abs, offset, fmt.Sprintf("region %d", region.Region),
+				in.damage(abs, noOffset, fmt.Sprintf("region %d", region.Region),
 					fmt.Sprintf("%d blocks in use, as objects say", used[region]),
 					fmt.Sprintf("%d in its record", r.Used()))
 			}

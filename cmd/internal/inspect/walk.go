@@ -66,7 +66,6 @@ func join(base, abs, name string) string {
 
 // path inspects the file or directory that a user named.
 func (in *inspector) path(arg string) error {
-	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	abs, err := filepath.Abs(arg)
 	if err != nil {
 		return err
@@ -89,7 +88,7 @@ func (in *inspector) path(arg string) error {
 		}
 		switch {
 		case errors.Is(err, fs.ErrNotExist) && p != abs:
-			in.note(p, offset, "gone meanwhile: the service is running")
+			in.note(p, noOffset, "gone meanwhile: the service is running")
 			return nil
 		case err != nil:
 			return err
@@ -101,7 +100,7 @@ func (in *inspector) path(arg string) error {
 		case d.Type()&fs.ModeSocket != 0:
 			return nil
 		case !d.Type().IsRegular():
-			in.note(p, offset, "not a regular file: left alone")
+			in.note(p, noOffset, "not a regular file: left alone")
 			return nil
 		}
 		return in.file(p)
@@ -142,7 +141,6 @@ func generationOf(name string) uint64 {
 
 // file inspects one regular file.
 func (in *inspector) file(p string) error {
-	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	in.Files++
 	if in.opts.Began != nil {
 		in.opts.Began(p)
@@ -175,7 +173,7 @@ func (in *inspector) file(p string) error {
 	// An error becomes a finding, so that the walk goes on. Only a cancellation ends it.
 	err := in.dispatch(f)
 	if errors.Is(err, fs.ErrNotExist) {
-		in.note(p, offset, "gone meanwhile: the service is running")
+		in.note(p, noOffset, "gone meanwhile: the service is running")
 		return nil
 	}
 	if err != nil && in.ctx.Err() == nil {
@@ -188,7 +186,6 @@ func (in *inspector) file(p string) error {
 // dispatch inspects a file according to its kind. The file's directory and name show the kind, or
 // otherwise its first bytes do.
 func (in *inspector) dispatch(f *file) error {
-	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	up := filepath.Dir(f.abs)
 	parent := filepath.Base(up)
 	grandparent := filepath.Base(filepath.Dir(up))
@@ -211,22 +208,22 @@ func (in *inspector) dispatch(f *file) error {
 	// number, and idOf returns 0 for a text that is no id.
 	switch {
 	case strings.HasPrefix(f.name, "cluster.key"):
-		in.line(f.abs, offset, "secret", field{"text", "the cluster key: not read"})
+		in.line(f.abs, noOffset, "secret", field{"text", "the cluster key: not read"})
 		return nil
 	case isText(f):
-		in.line(f.abs, offset, "text", field{"what", f.name})
+		in.line(f.abs, noOffset, "text", field{"what", f.name})
 		return nil
 	case strings.HasSuffix(up, "/"+discovery.BackupsDir) && slices.Contains(backupRecords, stem):
-		in.line(f.abs, offset, "backup", field{"what", stem}, field{"name", suffix})
+		in.line(f.abs, noOffset, "backup", field{"what", stem}, field{"name", suffix})
 		return nil
 	case strings.HasSuffix(up, "/"+maintenance.Dir) && idOf(stem) != 0:
-		in.line(f.abs, offset, "maintenance", field{"host", stem}, field{"until", suffix})
+		in.line(f.abs, noOffset, "maintenance", field{"host", stem}, field{"until", suffix})
 		return nil
 	case strings.HasSuffix(up, "/"+discovery.RepairsDir) && idOf(stem) != 0:
-		in.line(f.abs, offset, "repairs", field{"service", stem})
+		in.line(f.abs, noOffset, "repairs", field{"service", stem})
 		return nil
 	case parent == "journal" && idOf(grandparent) != 0:
-		in.line(f.abs, offset, "backup", field{"what", "journal"}, field{"name", f.name})
+		in.line(f.abs, noOffset, "backup", field{"what", "journal"}, field{"name", f.name})
 		return nil
 	case isLog:
 		f.number = segment
@@ -245,15 +242,15 @@ func (in *inspector) dispatch(f *file) error {
 	case generationOf(stem) > 0 && isLease:
 		return in.claim(f, generationOf(stem), suffix)
 	case parent == fsbackend.GenDir && generationOf(stem) > 0:
-		in.line(f.abs, offset, "mark", field{"generation", generationOf(stem)}, field{"what", suffix})
+		in.line(f.abs, noOffset, "mark", field{"generation", generationOf(stem)}, field{"what", suffix})
 		return nil
 	case f.generation > 0 && f.name == "reserve":
 		return in.reserve(f)
 	case f.generation > 0 && isHighWater:
-		in.line(f.abs, offset, "high-water-mark", field{"durable_lsn", durable})
+		in.line(f.abs, noOffset, "high-water-mark", field{"durable_lsn", durable})
 		return nil
 	case parentIsID && f.name == store.KeepName:
-		in.line(f.abs, offset, "mark", field{"what", "a rebuild left something out: old generations are kept"})
+		in.line(f.abs, noOffset, "mark", field{"what", "a rebuild left something out: old generations are kept"})
 		return nil
 	case parentIsID && isIDFile:
 		return in.id(f)
@@ -262,18 +259,18 @@ func (in *inspector) dispatch(f *file) error {
 	case parentIsID && f.name == "origin":
 		return in.fileIdentity(f)
 	case parentIsID && isReplacement:
-		in.note(f.abs, offset, "left from an unfinished replacement of the file of that name")
+		in.note(f.abs, noOffset, "left from an unfinished replacement of the file of that name")
 		return nil
 	case parentIsID && strings.HasPrefix(f.name, "room."):
 		return nil // A starting service writes this file to find out whether the storage is full.
 	case parentIsID && grandparent == "volumes" && f.name == "removed":
-		in.line(f.abs, offset, "removed", field{"volume", parent})
+		in.line(f.abs, noOffset, "removed", field{"volume", parent})
 		return nil
 	case parentIsID && grandparent == "volumes":
 		return in.volume(f)
 	// A file about a term of the two copies of a name server's records.
 	case parentIsID && grandparent == "replicas" && generationOf(stem) > 0:
-		in.line(f.abs, offset, "term", field{"home", parent}, field{"term", generationOf(stem)}, field{"what", suffix})
+		in.line(f.abs, noOffset, "term", field{"home", parent}, field{"term", generationOf(stem)}, field{"what", suffix})
 		return nil
 	case parentIsID && strings.HasPrefix(f.name, agent.OverwrittenPrefix):
 		return nil // Two agents use this file to test the mount.
@@ -283,19 +280,19 @@ func (in *inspector) dispatch(f *file) error {
 		return nil // ostor cluster move keeps its state in these files.
 	// served/<service>.<generation> says which generation of a service has served last.
 	case parent == "served" && idOf(stem) != 0:
-		in.line(f.abs, offset, "served", field{"service", stem}, field{"generation", generationOf(suffix)})
+		in.line(f.abs, noOffset, "served", field{"service", stem}, field{"generation", generationOf(suffix)})
 		return nil
 	// A loss record.
 	case parent == "lost" && suffix != "":
-		in.line(f.abs, offset, "lost", field{"kind", stem}, field{"what", suffix})
+		in.line(f.abs, noOffset, "lost", field{"kind", stem}, field{"what", suffix})
 		return nil
 	// left/<service> says that a service was removed from its volume.
 	case parent == "left" && idOf(f.name) != 0:
-		in.line(f.abs, offset, "left", field{"service", f.name})
+		in.line(f.abs, noOffset, "left", field{"service", f.name})
 		return nil
 	// reserved/<service> keeps other hosts from using the id of a service.
 	case parent == "reserved" && idOf(f.name) != 0:
-		in.line(f.abs, offset, "reserved", field{"service", f.name})
+		in.line(f.abs, noOffset, "reserved", field{"service", f.name})
 		return nil
 	case parent == "alive" && strings.HasSuffix(suffix, ".unreachable"):
 		return in.unreachable(f)
@@ -304,22 +301,22 @@ func (in *inspector) dispatch(f *file) error {
 	// The name of this file is a host's sign of life.
 	case parent == "alive" && idOf(stem) != 0:
 		number, since, _ := strings.Cut(suffix, ".")
-		in.line(f.abs, offset, "alive", field{"host", stem}, field{"heartbeat", generationOf(number)},
+		in.line(f.abs, noOffset, "alive", field{"host", stem}, field{"heartbeat", generationOf(number)},
 			field{"since", generationOf(since)})
 		return nil
 	// changes/<position>.<id>.<number> announces a new generation or epoch.
 	case parent == "changes" && generationOf(stem) > 0:
 		id, number, _ := strings.Cut(suffix, ".")
-		in.line(f.abs, offset, "change", field{"id", id}, field{"number", generationOf(number)})
+		in.line(f.abs, noOffset, "change", field{"id", id}, field{"number", generationOf(number)})
 		return nil
 	// An object server's count of its orphans.
 	case parent == "orphans" && idOf(stem) != 0:
 		return in.tally(f)
 	case parentIsID && slices.Contains([]string{audit.Dir, traffic.Dir}, grandparent):
-		in.line(f.abs, offset, grandparent, field{"of", parent}, field{"name", f.name})
+		in.line(f.abs, noOffset, grandparent, field{"of", parent}, field{"name", f.name})
 		return nil
 	case parentIsID && strings.HasPrefix(f.name, "boot-"):
-		in.line(f.abs, offset, "boot", field{"host", parent}, field{"name", f.name})
+		in.line(f.abs, noOffset, "boot", field{"host", parent}, field{"name", f.name})
 		return nil
 	}
 	return in.byMagic(f)
@@ -359,7 +356,6 @@ func idOf(name string) cluster.ServiceID {
 
 // byMagic inspects a file whose kind only its first bytes show.
 func (in *inspector) byMagic(f *file) error {
-	const offset = 0 // An item without an exact position in its file is printed with offset 0.
 	const magicBytes = 32
 	b, err := readStart(f.abs, magicBytes)
 	if err != nil {
@@ -398,7 +394,7 @@ func (in *inspector) byMagic(f *file) error {
 	case kind == "origin":
 		return in.fileIdentity(f)
 	}
-	in.note(f.abs, offset, "unknown file: ostor knows neither its name nor its first bytes")
+	in.note(f.abs, noOffset, "unknown file: ostor knows neither its name nor its first bytes")
 	return nil
 }
 

@@ -68,9 +68,13 @@ type ARN struct {
 	Path  string
 }
 
-// ParseARN parses an ARN. own is the account of the user who has written the ARN, or 0 if there is
-// no such account. A user may name their own account by its [Number] or by an empty field, instead
-// of by its id (see [Accounts]). For these spellings, ParseARN sets a.Owner to own.
+// NoAccount tells [ParseARN] that no user has written the ARN, which must then name its account by
+// id.
+const NoAccount ID = 0
+
+// ParseARN parses an ARN. own is the account of the user who has written the ARN, or [NoAccount]. A
+// user may name their own account by its [Number] or by an empty field, instead of by its id (see
+// [Accounts]). For these spellings, ParseARN sets a.Owner to own.
 func ParseARN(text string, own ID) (a ARN, ok bool) {
 	rest, ok := strings.CutPrefix(text, arnPrefix)
 	account, resource, _ := strings.Cut(rest, ":")

@@ -178,8 +178,7 @@ type customerView struct {
 // entity converts v, whose ARN is text, to an Entity. It returns nil if neither the ARN nor the
 // changed fields have a name, as for a root user.
 func (v *customerView) entity(text string) *Entity {
-	const noAccount = 0 // Without a default account, the ARN must name its account by id.
-	arn, ok := entity.ParseARN(text, noAccount)
+	arn, ok := entity.ParseARN(text, entity.NoAccount)
 	name := cmp.Or(v.Name, arn.Name)
 	if !ok || name == v.ID {
 		return nil
