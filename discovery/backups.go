@@ -191,7 +191,7 @@ func createBackupRecord(fsys fsbackend.FS, name string) error {
 	if err := makeDir(fsys, BackupsDir); err != nil {
 		return err
 	}
-	return ensureEmptyFile(fsys, BackupsDir+"/"+name)
+	return fsbackend.EnsureEmptyFile(fsys, BackupsDir+"/"+name)
 }
 
 // removeBackupRecord durably removes a file from BackupsDir, if the file exists.

@@ -19,7 +19,7 @@ func (u UnannouncedUser) name() string { return VolumeDir(u.Volume) + "/unannoun
 
 // Set durably creates the record. Call it before the first user is made.
 func (u UnannouncedUser) Set() error {
-	return u.wrap(ensureEmptyFile(u.FS, u.name()))
+	return u.wrap(fsbackend.EnsureEmptyFile(u.FS, u.name()))
 }
 
 // IsSet reports whether the record exists.

@@ -217,16 +217,6 @@ func createFile(fsys fsbackend.FS, name string, content []byte) error {
 	return writeNewFile(fsys, f, path.Dir(name), content)
 }
 
-// ensureEmptyFile makes an empty file and its name durable. The file may exist already.
-func ensureEmptyFile(fsys fsbackend.FS, name string) error {
-	err := createFile(fsys, name, nil)
-	if errors.Is(err, fs.ErrExist) {
-		// The process that created the file may have been interrupted before its sync.
-		return fsys.SyncDir(path.Dir(name))
-	}
-	return err
-}
-
 // writeNewFile writes the content of a file that was just created in dir, makes the content and the
 // name durable, and closes f.
 func writeNewFile(fsys fsbackend.FS, f fsbackend.File, dir string, content []byte) error {

@@ -26,7 +26,7 @@ func IsRemoved(fsys fsbackend.FS, id cluster.ServiceID) (bool, error) {
 // MarkRemoved records on the mount that the volume id was removed. The volume's services then stop,
 // and nobody starts them again. The removal cannot be undone.
 func MarkRemoved(fsys fsbackend.FS, id cluster.ServiceID) error {
-	if err := ensureEmptyFile(fsys, VolumeDir(id)+"/"+removedName); err != nil {
+	if err := fsbackend.EnsureEmptyFile(fsys, VolumeDir(id)+"/"+removedName); err != nil {
 		return fmt.Errorf("discovery: remove volume %s: %w", id, withKind(err))
 	}
 	// Let other processes soon notice that the volume was removed.
@@ -59,7 +59,7 @@ func HasLeft(fsys fsbackend.FS, volume, id cluster.ServiceID) (bool, error) {
 func MarkLeft(fsys fsbackend.FS, volume, id cluster.ServiceID) error {
 	err := makeDir(fsys, VolumeDir(volume)+"/"+leftDir)
 	if err == nil {
-		err = ensureEmptyFile(fsys, leftName(volume, id))
+		err = fsbackend.EnsureEmptyFile(fsys, leftName(volume, id))
 	}
 	if err != nil {
 		return fmt.Errorf("discovery: record that service %s was removed: %w", id, err)

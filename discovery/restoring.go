@@ -32,7 +32,7 @@ const restoringLayout = "2006-01-02T15-04-05Z"
 // replaces the records of unfinished restores, because the new restore repeats all their work.
 func BeginRestore(fsys fsbackend.FS, volume cluster.ServiceID, to time.Time) error {
 	name := restoringPrefix + to.UTC().Format(restoringLayout)
-	if err := ensureEmptyFile(fsys, VolumeDir(volume)+"/"+name); err != nil {
+	if err := fsbackend.EnsureEmptyFile(fsys, VolumeDir(volume)+"/"+name); err != nil {
 		return fmt.Errorf("discovery: record the restore of volume %s: %w", volume, withKind(err))
 	}
 	return removeRestoring(fsys, volume, name)

@@ -1,8 +1,6 @@
 package store
 
 import (
-	"errors"
-	"io/fs"
 	"path"
 
 	"ostor/fsbackend"
@@ -16,14 +14,7 @@ const KeepName = "keep-old-generations"
 
 // KeepOld creates the file KeepName, durably.
 func KeepOld(fsys fsbackend.FS, dir string) error {
-	f, err := fsys.Create(path.Join(dir, KeepName))
-	if errors.Is(err, fs.ErrExist) {
-		return fsys.SyncDir(dir)
-	}
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close(), fsys.SyncDir(dir))
+	return fsbackend.EnsureEmptyFile(fsys, path.Join(dir, KeepName))
 }
 
 // KeepsOld reports whether the file KeepName exists.

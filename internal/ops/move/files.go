@@ -157,18 +157,6 @@ func writeFile(fsys fsbackend.FS, name string, content []byte) error {
 	return fsys.SyncDir(parentOf(name))
 }
 
-// createEmptyFile creates an empty file durably. It is no error if the file exists already.
-func createEmptyFile(fsys fsbackend.FS, name string) error {
-	f, err := fsys.Create(name)
-	if err == nil {
-		err = errors.Join(f.Sync(), f.Close())
-	}
-	if err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	return fsys.SyncDir(parentOf(name))
-}
-
 // renameIfExists renames a file or a directory durably. A missing source is no error, because an
 // earlier attempt may have renamed it.
 func renameIfExists(fsys fsbackend.FS, from, to string) error {

@@ -172,7 +172,7 @@ func (m *Move) Stop() error {
 	}
 	// Set the stage first, because the file may exist even if its creation reports an error.
 	m.stage = Stopped
-	if err := createEmptyFile(m.Source, stoppedFile); err != nil {
+	if err := fsbackend.EnsureEmptyFile(m.Source, stoppedFile); err != nil {
 		return err
 	}
 	return reinstate(m.Source)
@@ -279,7 +279,7 @@ func (m *Move) Finish(ctx context.Context, progress func(bytes int64)) (Copied, 
 	// Set the stage first, because doneFile can still appear later, even if its creation reports an
 	// error.
 	m.stage = Done
-	return copied, createEmptyFile(m.Source, doneFile)
+	return copied, fsbackend.EnsureEmptyFile(m.Source, doneFile)
 }
 
 // Complete makes the copy a store. Call it when the stage is Done. It can be repeated.
@@ -295,7 +295,7 @@ func (m *Move) Complete() error {
 			"and repeat the command", m.From, doneFile))
 	}
 	// Sync doneFile again, because its creator may have been killed before the sync.
-	if err := createEmptyFile(m.Source, doneFile); err != nil {
+	if err := fsbackend.EnsureEmptyFile(m.Source, doneFile); err != nil {
 		return err
 	}
 
