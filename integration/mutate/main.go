@@ -33,7 +33,8 @@ type part struct {
 
 // parts is what is mutated by default: authorisation, signatures, leases and the store.
 var parts = []part{
-	{[]string{"gateway/request_authorize.go", "gateway/request_authenticate.go"}, nil},
+	{[]string{"gateway/request_authorize.go", "gateway/request_authorize_account.go",
+		"gateway/request_authenticate.go"}, nil},
 	{[]string{"gateway/access", "gateway/acl", "gateway/policy"}, []string{"integration/iam"}},
 	{[]string{"internal/iam/authorize.go", "internal/iam/assume.go", "gateway/account/entity_rights.go",
 		"internal/iam/sts/assume_role_named.go"}, []string{"internal/iam", "integration/iam"}},
