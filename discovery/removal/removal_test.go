@@ -592,6 +592,34 @@ func TestMissingInDescriptor(t *testing.T) {
 	}
 }
 
+// TestRepeatedRemoval repeats a removal that was killed after it had created its record that the
+// server has left, and before it synced that record. The record must then survive a power cut,
+// because the caller goes on to delete the server's files.
+func TestRepeatedRemoval(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	v := s.Volume()
+	id := v.Objects()[2]
+	_, err := removal.Server(t.Context(), s.options(id))
+	must.Succeed(t, err)
+
+	// Replace the record by one that is not durable.
+	dir := discovery.VolumeDir(v.ID) + "/left"
+	record := dir + "/" + id.String()
+	must.Succeed(t, s.fs.Remove(record))
+	must.Succeed(t, s.fs.SyncDir(dir))
+	unsynced, err := s.fs.Create(record)
+	must.Succeed(t, err)
+	must.Succeed(t, unsynced.Close())
+
+	_, err = removal.Server(t.Context(), s.options(id))
+	must.Succeed(t, err)
+	left, err := discovery.HasLeft(s.fs.CrashClone(memfs.Nothing), v.ID, id)
+	if !left || err != nil {
+		t.Errorf("the record is lost in a power cut (%v)", err)
+	}
+}
+
 // TestBalance stores all objects on one of three servers. Then all must get about the same number
 // of bytes, and no object may change.
 func TestBalance(t *testing.T) {
