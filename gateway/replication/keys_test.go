@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"ostor/internal/cluster"
 )
@@ -110,5 +111,43 @@ func TestFalseSuccess(t *testing.T) {
 			t.Errorf("%q: the status is %v", text, w.status(1))
 		}
 		server.Close()
+	}
+}
+
+// TestEmptyReply lets a proxy answer CreateMultipartUpload with the status 200 and no body. That
+// says nothing about the destination. So the change must wait for as long as that lasts, with an
+// error that names the cause, and the key must not be written without its check.
+func TestEmptyReply(t *testing.T) {
+	t.Parallel()
+	var mended atomic.Bool
+	var writes atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost && mended.Load() {
+			io.WriteString(w, "<R><Key>a//b</Key><UploadId>1</UploadId></R>")
+		}
+		if r.Method == http.MethodPut {
+			writes.Add(1)
+			w.Header().Set("X-Amz-Version-Id", "1")
+		}
+	}))
+	defer server.Close()
+	w, r := newWorld(t)
+	const isMarker = false
+	c := w.add(1, isMarker)
+	c.Key = "a//b" // such a key is checked with an upload before it is copied
+
+	if w.deliverOutside(r, server.URL, c) || writes.Load() > 0 {
+		t.Fatalf("the status is %v after %d writes", w.status(1), writes.Load())
+	}
+	err := r.Trouble()
+	if err == nil || !strings.Contains(err.Error(), "empty reply") || retryPeriod(err) != forever {
+		t.Errorf("got the trouble %v, want an empty reply that is retried for ever", err)
+	}
+
+	// A day later the proxy works, and the copy arrives.
+	mended.Store(true)
+	w.now = w.now.Add(24 * time.Hour)
+	if !w.deliverOutside(r, server.URL, c) || w.status(1) != Completed || writes.Load() != 1 {
+		t.Errorf("the status is %v after %d writes", w.status(1), writes.Load())
 	}
 }

@@ -1,6 +1,7 @@
 package s3client
 
 import (
+	"bytes"
 	"compress/gzip"
 	"io"
 	"net/http"
@@ -39,8 +40,8 @@ func ReadText(reply *http.Response) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(body, maxDocument))
 }
 
-// ReadDocument decodes a 2xx reply to a request into doc, which may be nil. An error document or a
-// web page is an error, whatever the status says.
+// ReadDocument decodes a 2xx reply to a request into doc, which may be nil. An error document, a
+// web page, or an empty body in place of doc is an error, whatever the status says.
 func ReadDocument(q *Request, reply *http.Response, doc any) error {
 	text, err := ReadText(reply)
 	if err != nil {
@@ -64,6 +65,10 @@ func ReadDocument(q *Request, reply *http.Response, doc any) error {
 	}
 	if doc == nil {
 		return nil
+	}
+	if len(bytes.TrimSpace(text)) == 0 {
+		return fault.New(fault.Unavailable, "%s %s: got an empty reply, not a document of S3: check the endpoint "+
+			"and its proxy", q.Method, escape.Line(q.Path()))
 	}
 	return Unmarshal(text, doc)
 }
