@@ -147,6 +147,7 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 	defer cancel()
 	done := make(chan reply, 1)
 	q := c.sign(ctx, method, target, body, headers)
+	sent := time.Now()
 	w.spawn(func() {
 		a := serve(d.gateway, q)
 		if d.p.pause() == nil {
@@ -167,12 +168,16 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 		r.unguarded = method != "GET" && r.status > 0 && r.failed() && errors.Is(cause, fault.GuardGone)
 
 		// If gateways hold requests, a request may fail only for one of the following reasons, or
-		// because its gateway has died.
-		// only runs with hintLate let guards expire
+		// because its gateway has died. Guards expire only in the runs with hintLate.
 		guardExpired := r.unguarded && w.hint == hintLate
+		// If a guard is held for longer than orphanAge, the search for orphans may find its object
+		// first. The gateway cannot store a large body again, because it frees its copy as soon as
+		// the object is stored. Outside of the simulator, an object becomes an orphan after 48
+		// hours, and no request is held for so long.
+		becameOrphan := r.unguarded && wasOrphan(cause) && time.Since(sent) >= orphanAge
 		downloadUnreported := wasFreed(cause) && d.topo.missed.Load() > missed
 		pageUnreadable := r.status == http.StatusInternalServerError && wasUnreadable(cause) && w.readFailed.Load()
-		isExcused := guardExpired || downloadUnreported || pageUnreadable || d.p.isDead()
+		isExcused := guardExpired || becameOrphan || downloadUnreported || pageUnreadable || d.p.isDead()
 		if w.holds() && r.failed() && !isExcused {
 			w.violation("%s %s was held in vain by host %d: %d, %v", method, target, d.p.h.id, r.status, cause)
 		}
@@ -191,6 +196,12 @@ func (c *s3client) do(method, target string, body []byte, headers ...string) (r 
 	case <-d.p.dead:
 	}
 	return reply{}
+}
+
+// wasOrphan reports whether a gateway's error says that a name server has refused a guard because
+// the object is being deleted.
+func wasOrphan(cause error) bool {
+	return cause != nil && strings.Contains(cause.Error(), "is being deleted")
 }
 
 // sign returns a request with the signature of the run's user. headers has names and values in
