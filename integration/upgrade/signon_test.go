@@ -174,9 +174,19 @@ func (b *browser) ask(who string, status int, page string) {
 		}})
 }
 
-// send sends a request such as "POST /login" to the console, with the browser's cookies and with
-// form as its body.
-func (b *browser) send(request, form string) (reply, error) {
+// send sends a request to the console, and repeats it while the console says that the server is
+// busy, as a person would. client.send explains why that is normal here.
+func (b *browser) send(request, form string) (r reply, err error) {
+	wait.Reached(func() bool {
+		r, err = b.sendOnce(request, form)
+		return r.status != http.StatusServiceUnavailable || !strings.Contains(r.body, "The server is busy")
+	})
+	return r, err
+}
+
+// sendOnce sends a request such as "POST /login" to the console, with the browser's cookies and
+// with form as its body.
+func (b *browser) sendOnce(request, form string) (reply, error) {
 	method, target, _ := strings.Cut(request, " ")
 	ctx, cancel := context.WithTimeout(context.Background(), rig.Timeout)
 	defer cancel()
