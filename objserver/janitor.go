@@ -219,7 +219,7 @@ func (s *Server) janitorRound(ctx context.Context, idle int) (more bool, err err
 	return moreHoles || cut == roundFiles || moved, err
 }
 
-var errTimeSliceOver = errors.New("objserver: the turn for holes is over")
+var errTimeSliceOver = errors.New("objserver: the time slice for punching holes is over")
 
 // punchSpare punches holes over free blocks, as many as one round of the janitor may, and reports
 // whether there may be more. It stops after punchTimeSlice, because a disk may serve no other

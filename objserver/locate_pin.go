@@ -25,7 +25,7 @@ func (s *Server) RenewPin(_ context.Context, pinID cluster.PinID) error {
 	}
 	defer s.leave()
 	if !s.pinTimers.renew(pinID, pinFor+s.pinLonger) {
-		return fault.New(fault.NotFound, "objserver: hold %x has ended", pinID)
+		return fault.New(fault.NotFound, "objserver: pin %x has ended", pinID)
 	}
 	return nil
 }
