@@ -59,7 +59,9 @@ func (f *fakeNames) ListRecords(_ context.Context, prefix, after string, limit i
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.records)) {
 		if strings.HasPrefix(name, prefix) && name > after {
-			if len(page) == max(limit, 3) { // small pages, so that paging is used
+			// Return small pages whatever the limit allows, so that the callers must page.
+			isFull := len(page) == 3 || (limit > 0 && len(page) == limit)
+			if isFull {
 				return page, true, nil
 			}
 			page = append(page, f.records[name])

@@ -46,13 +46,28 @@ func TestImportStaysCorrected(t *testing.T) {
 					t.Errorf("%s the key is revoked %s: %s is %s", when, name, action, got)
 				}
 			}
-			stored, _, err := w.admin.Policies(t.Context(), "", 100)
-			if err != nil || len(stored) != 2 || !stored[0].MinIO || !stored[1].MinIO {
-				t.Errorf("%s the key is revoked %s: the policies are %+v, %v", when, name, stored, err)
+			stored := w.allPolicies()
+			if len(stored) != 2 || !stored[0].MinIO || !stored[1].MinIO {
+				t.Errorf("%s the key is revoked %s: the policies are %+v", when, name, stored)
 			}
 		}
 		check("before")
 		must.Succeed(t, revoke(w))
 		check("after")
+	}
+}
+
+// allPolicies returns the stored policies of all pages.
+func (w *team) allPolicies() (all []StoredPolicy) {
+	w.Helper()
+	after := ""
+	for {
+		page, next, err := w.admin.Policies(w.Context(), after, 100)
+		must.Succeed(w, err)
+		all = append(all, page...)
+		if next == "" {
+			return all
+		}
+		after = next
 	}
 }

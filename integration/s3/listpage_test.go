@@ -204,6 +204,11 @@ func TestListingPages(t *testing.T) {
 	if pages != 3 || len(seen) != 25 {
 		t.Errorf("%d pages with %d objects: %v", pages, len(seen), seen)
 	}
+	for link, times := range seen {
+		if times != 1 {
+			t.Errorf("%s is listed %d times", link, times)
+		}
+	}
 }
 
 // TestListingPageIsBounded requests pages whose links would repeat long parameters many times, and

@@ -241,11 +241,7 @@ func TestLogsOfLogs(t *testing.T) {
 	s.want(200, "", ask{method: "PUT", target: "/box?acl", header: []string{"X-Amz-Acl: private"}})
 	s.want(200, "", ask{method: "GET", target: "/box"})
 	stop()
-	families, err := s.metrics.Gather()
-	must.Succeed(t, err)
-	for _, f := range families {
-		if f.GetName() == "ostor_s3gw_bucket_log_dropped_total" && f.GetMetric()[0].GetCounter().GetValue() == 0 {
-			t.Error("lines were delivered without permission")
-		}
+	if s.counter("ostor_s3gw_bucket_log_dropped_total") == 0 {
+		t.Error("lines were delivered without permission")
 	}
 }

@@ -289,11 +289,21 @@ func wellFormed(method string, got answer) string {
 // noPanics checks that no request has caused a panic.
 func (s *site) noPanics() {
 	s.t.Helper()
+	if s.counter("ostor_s3gw_panics_total") != 0 {
+		s.t.Error("a request has caused a panic")
+	}
+}
+
+// counter returns the value of a counter without labels. The test fails if there is no such metric.
+func (s *site) counter(name string) float64 {
+	s.t.Helper()
 	families, err := s.metrics.Gather()
 	must.Succeed(s.t, err)
 	for _, f := range families {
-		if f.GetName() == "ostor_s3gw_panics_total" && f.GetMetric()[0].GetCounter().GetValue() != 0 {
-			s.t.Error("a request has caused a panic")
+		if f.GetName() == name {
+			return f.GetMetric()[0].GetCounter().GetValue()
 		}
 	}
+	s.t.Fatalf("there is no metric %s", name)
+	return 0
 }
