@@ -270,7 +270,8 @@ func (in *inspector) dispatch(f *file) error {
 		return in.volume(f)
 	// A file about a term of the two copies of a name server's records.
 	case parentIsID && grandparent == "replicas" && generationOf(stem) > 0:
-		in.line(f.abs, noOffset, "term", field{"home", parent}, field{"term", generationOf(stem)}, field{"what", suffix})
+		in.line(f.abs, noOffset, "term", field{"home", parent}, field{"term", generationOf(stem)},
+			field{"what", suffix})
 		return nil
 	case parentIsID && strings.HasPrefix(f.name, agent.OverwrittenPrefix):
 		return nil // Two agents use this file to test the mount.
