@@ -10,23 +10,18 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/singleflight"
 
 	"ostor/gateway/policy"
 	"ostor/gateway/s3"
-	"ostor/internal/base/pause"
 	"ostor/internal/cluster"
-	"ostor/internal/control"
 	"ostor/internal/fault"
 	"ostor/internal/iam/entity"
 )
@@ -137,19 +132,6 @@ const (
 	// can need 100 KB.
 	maxKnown = 1024
 )
-
-// tokenKeys is the record with the keys that encrypt tokens, the newest first. Only the newest key
-// encrypts new tokens. An older key is kept until all tokens that it has encrypted have expired.
-type tokenKeys struct {
-	Keys []tokenKey `json:"keys"`
-}
-
-type tokenKey struct {
-	Made   time.Time `json:"made"`
-	Sealed []byte    `json:"sealed_key"` // encrypted with the cluster key, like the secret of a user
-}
-
-var sessionsKind = control.Kind{Name: "sessions", Version: 1}
 
 // sessionCache caches the keys that encrypt tokens, and the sessions of decrypted tokens.
 type sessionCache struct {
@@ -466,251 +448,6 @@ func openSession(keys [][]byte, token []byte, accessKey string) *session {
 			return nil
 		}
 		return s
-	}
-	return nil
-}
-
-// knownTokenKeys returns the keys that encrypt tokens, from a cache that is at most MaxTTL old.
-// While the name server does not answer, it returns the last known keys.
-func (a *Accounts) knownTokenKeys(ctx context.Context) ([][]byte, error) {
-	now := a.now()
-	a.sessions.mu.Lock()
-	// "read" is when the cached keys were read, and "failed" is when a read has last found the name
-	// server unreachable.
-	keys := a.sessions.keys
-	read := a.sessions.read
-	failed := a.sessions.failed
-	a.sessions.mu.Unlock()
-	isUsable := len(keys) > 0 && now.Sub(read) < MaxTTL+MaxStale
-	isFresh := !read.IsZero() && now.Sub(read) < MaxTTL
-	hasJustFailed := now.Sub(failed) < retryAfter
-	if isFresh || (isUsable && hasJustFailed) {
-		return keys, nil
-	}
-
-	// Concurrent requests share one read.
-	v, err, _ := a.sessions.flight.Do("", func() (any, error) {
-		ctx, cancel := sharedContext(ctx, staleTimeout)
-		defer cancel()
-		return a.fetchTokenKeys(ctx)
-	})
-	if err != nil && isUsable && isUnreachable(err) {
-		a.sessions.mu.Lock()
-		defer a.sessions.mu.Unlock()
-		a.sessions.failed = a.now()
-		return keys, nil
-	}
-	if isWorthWaiting(ctx, err) {
-		// This read uses the request's own context, so the gateway holds the request until the name
-		// server is back.
-		return a.fetchTokenKeys(ctx)
-	}
-	keys, _ = v.([][]byte)
-	return keys, err
-}
-
-// fetchTokenKeys reads the keys that encrypt tokens from the name server, decrypts them, and caches
-// them.
-func (a *Accounts) fetchTokenKeys(ctx context.Context) (keys [][]byte, err error) {
-	now := a.now()
-	stored, _, err := a.readTokenKeys(ctx)
-	if err != nil {
-		return nil, err
-	}
-	for _, k := range stored.Keys {
-		const noAccessKey = ""
-		key, err := a.sealer.open(k.Sealed, sessionsName, noAccessKey)
-		if err != nil {
-			return nil, err
-		}
-		keys = append(keys, []byte(key))
-	}
-	a.sessions.mu.Lock()
-	defer a.sessions.mu.Unlock()
-	// A slow read must not replace the result of one that began later.
-	if !now.Before(a.sessions.read) {
-		a.sessions.keys = keys
-		a.sessions.read = now
-	}
-	return keys, nil
-}
-
-// readTokenKeys returns the record of the keys that encrypt tokens. It leaves out the keys whose
-// tokens have all expired.
-func (a *Accounts) readTokenKeys(ctx context.Context) (k tokenKeys, epoch cluster.Epoch, err error) {
-	r, err := a.record(ctx, sessionsName)
-	if errors.Is(err, fault.NotFound) {
-		return k, 0, nil
-	}
-	if err != nil {
-		return k, 0, fmt.Errorf("account: read the keys of session tokens: %w", err)
-	}
-	if err := control.Decode(r.Value, sessionsKind, &k); err != nil {
-		return k, r.Epoch, fmt.Errorf("account: the keys of session tokens: %w", err)
-	}
-	// The keys are stored newest first. A key encrypts tokens until its successor is made, so its
-	// last token expires MaxSession after that.
-	for i := 1; i < len(k.Keys); i++ {
-		if a.now().Sub(k.Keys[i-1].Made) > MaxSession {
-			k.Keys = k.Keys[:i]
-		}
-	}
-	return k, r.Epoch, nil
-}
-
-// changeTokenKeys reads the record of the keys that encrypt tokens, and passes it to change with
-// the newest cluster key. If change returns true, it adds a new token key, encrypts all token keys
-// with that cluster key, and stores the record. Otherwise it stores nothing.
-func (a *Accounts) changeTokenKeys(ctx context.Context, change func(k *tokenKeys, sealer *clusterKey) bool) error {
-	for range maxTries {
-		sealer := a.sealer.newest()
-		k, epoch, err := a.readTokenKeys(ctx)
-		if err != nil {
-			return err
-		}
-		if !change(&k, sealer) {
-			return nil
-		}
-
-		const noAccessKey = ""
-		for i := range k.Keys {
-			key, err := a.sealer.open(k.Keys[i].Sealed, sessionsName, noAccessKey)
-			if err != nil {
-				return err
-			}
-			k.Keys[i].Sealed = sealer.seal(key, sessionsName, noAccessKey)
-		}
-		key := make([]byte, KeyBytes)
-		rand.Read(key) // crypto/rand.Read never returns an error
-		k.Keys = append([]tokenKey{{a.recordTime(), sealer.seal(string(key), sessionsName, noAccessKey)}}, k.Keys...)
-
-		// sealer.guard() makes the batch fail if the cluster key has been retired meanwhile.
-		err = a.apply(ctx, []cluster.RecordChange{sealer.guard(),
-			{Name: sessionsName, Value: control.Append(nil, sessionsKind, k), Expect: epoch}})
-		if !errors.Is(err, fault.Precondition) {
-			return err
-		}
-		if err := a.sealer.refresh(ctx); err != nil { // the cluster key may have been replaced
-			return err
-		}
-	}
-	return errGaveUp("change the keys of session tokens")
-}
-
-// dropLostTokenKeys deletes the record of token keys if one of them cannot be decrypted, as after
-// the loss of the cluster key.
-func (a *Accounts) dropLostTokenKeys(ctx context.Context) error {
-	k, epoch, err := a.readTokenKeys(ctx)
-	if err != nil {
-		return err
-	}
-	const noAccessKey = ""
-	for i := range k.Keys {
-		if _, err := a.sealer.open(k.Keys[i].Sealed, sessionsName, noAccessKey); errors.Is(err, fault.Corrupt) {
-			// A change without a value deletes the record.
-			return a.apply(ctx, []cluster.RecordChange{{Name: sessionsName, Expect: epoch}})
-		}
-	}
-	return nil
-}
-
-// AdoptNewestKey encrypts all secrets with the newest cluster key, and retires the older keys, so
-// that no gateway encrypts with them again. If endSessions is set, it also revokes all temporary
-// keys. It returns the number of users whose secrets it has encrypted again. It calls progress with
-// the number of users checked so far. After an error, call it again.
-func (a *Accounts) AdoptNewestKey(ctx context.Context, endSessions bool, progress func(users int)) (changed int64,
-	err error) {
-	if err := a.sealer.refresh(ctx); err != nil {
-		return 0, err
-	}
-	// A gateway reloads the cluster keys at most once in reloadEvery. Wait until all gateways are
-	// ready to reload when they meet a secret under the new key.
-	if err := pause.For(ctx, 2*reloadEvery); err != nil {
-		return 0, fault.Wrap(fault.Unavailable, err, "account: replace the cluster key")
-	}
-
-	// Retire the older keys first, so that nobody stores a new secret under them.
-	keys, _ := a.sealer.current()
-	newest := keys[len(keys)-1]
-	for _, key := range keys[:len(keys)-1] {
-		// The mere existence of the record key.retired marks a cluster key as retired.
-		err := a.apply(ctx, []cluster.RecordChange{{Name: key.retired, Value: []byte{1}, Expect: cluster.AnyEpoch}})
-		if err != nil {
-			return 0, err
-		}
-	}
-
-	// Make a new key for tokens. If endSessions is set, it replaces all older ones. Otherwise it is
-	// needed only if the newest token key, k.Keys[0], is still encrypted with an older cluster key.
-	// The function returns true to ask for a new token key.
-	if err := a.changeTokenKeys(ctx, func(k *tokenKeys, sealer *clusterKey) bool {
-		if endSessions {
-			k.Keys = nil
-		}
-		if len(k.Keys) == 0 {
-			return endSessions
-		}
-		// A secret opens with the newest cluster key only if that key has encrypted it. A token key
-		// belongs to no access key, hence the empty argument.
-		_, isNew := sealer.open(k.Keys[0].Sealed, sessionsName, "")
-		return !isNew
-	}); err != nil {
-		return 0, err
-	}
-	if err := a.resealTargets(ctx); err != nil {
-		return 0, err
-	}
-
-	// Encrypt the secrets of the users again.
-	isOld := func(u *userRecord, k *keyRecord) bool {
-		_, isNew := newest.open(k.SealedSecret, userName(u.ID), k.AccessKey)
-		return !isNew
-	}
-	// Change several users at once, because the name server commits concurrent changes together.
-	const atOnce = 16
-	var (
-		group, working = errgroup.WithContext(ctx)
-		resealed       atomic.Int64
-		users          int
-	)
-	group.SetLimit(atOnce)
-	err = a.forEach(working, func(u *userRecord) error {
-		users++
-		if users%1000 == 0 {
-			progress(users)
-		}
-		if !slices.ContainsFunc(u.allKeys(), func(k keyRecord) bool { return isOld(u, &k) }) {
-			return nil
-		}
-		group.Go(func() error {
-			_, err := a.change(working, u.ID, cluster.AnyEpoch, a.reseal)
-			if errors.Is(err, fault.NotFound) { // the user was deleted meanwhile
-				return nil
-			}
-			resealed.Add(1)
-			return err
-		})
-		return nil
-	})
-	err = cmp.Or(group.Wait(), err)
-	progress(users)
-	return resealed.Load(), err
-}
-
-// reseal encrypts all secrets of a user again. Secrets that are damaged stay as they are.
-func (a *Accounts) reseal(u *userRecord) error {
-	for _, keys := range u.keyLists() {
-		for i := range *keys {
-			k := &(*keys)[i]
-			secret, err := a.secretOf(u, *k)
-			if errors.Is(err, fault.Corrupt) {
-				continue
-			}
-			if err != nil {
-				return err
-			}
-			u.setSecret(k, secret)
-		}
 	}
 	return nil
 }
